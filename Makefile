@@ -98,7 +98,8 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 	$(FAULTS) -timeout 15m
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
-	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas
+	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
+	long-links
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -121,6 +122,10 @@ long-erasure: build versitygw ## erase keys on three processes with kill -9 in e
 long-replicas: build versitygw python java ## replay through three read replicas while they and their source are killed
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v ./integration/clients \
 	  -run '^TestGroupsReplayThroughReadReplicas' -args -replica-rounds 3
+
+long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \
+	  -run '^TestLongLink' -args -link-rounds 3
 
 long-faults: build python ## inject every fault of `make faults` and three more, twice on a broker and twice on the controller
 	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2

@@ -128,6 +128,10 @@ var imports = []importRow{
 		packages: "admin/attachments", may: screens + " tiering/attach", testsMay: "metastore/command",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
+	{
+		packages: "admin/links", may: screens + " admin/health cluster/link cluster/link/check metastore/command",
+		never: pebbleAndRaft + " " + buckets + " os",
+	},
 	{packages: "admin/warehouse", may: screens + " tiering/objectstore", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/overview", may: screens + " admin/health", never: pebbleAndRaft + " " + buckets + " os"},
 	{packages: "admin/topics", may: screens + " compaction cluster/tables metastore/command", never: pebbleAndRaft + " " + buckets + " os"},
@@ -237,8 +241,29 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: "node/channel", may: "node/config broker/auth/... broker/wire", never: pebbleAndRaft + " " + buckets},
+	{
+		packages: "cluster/link/groups", may: "broker/group cluster/link cluster/link/source metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
+		packages: "cluster/link/security", may: "broker/auth/acl cluster/link/source metastore/command metastore/image",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
+	{packages: "cluster/link/source", may: "broker/record", testsMay: "broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
+	{
+		packages: "cluster/link", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/record cluster/link/source metastore/command metastore/controller metastore/image",
+	},
+	{
+		packages: "cluster/link/check", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/record broker/storage cluster/link cluster/link/source metastore/command metastore/image",
+	},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
+	{
+		packages: "cluster/link/copier", never: pebbleAndRaft + " " + buckets + " net os",
+		may: "broker/fetcher broker/record broker/replica broker/storage cluster/link cluster/link/source metastore/command metastore/image",
+	},
 	{
 		packages: "cluster/rebalance",
 		may:      "broker/replica cluster/balance/... metastore/command metastore/controller metastore/image",
@@ -263,13 +288,12 @@ var imports = []importRow{
 	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire firntest"}, // the docs list the APIs
 	{packages: "firntest", may: "."},
 	{packages: "cmd/firn/httpapi", may: "admin/view"},
-	{packages: "cmd/firn/clientconfig"},
 	{packages: "cmd/firn/user", may: "cmd/firn/cli broker/auth/login"},
 	{packages: "cmd/firn/acl", may: "cmd/firn/cli broker/auth/acl broker/auth/audit"},
 	{packages: "cmd/firn/schemas", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/quota", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/security", may: "cmd/firn/cli"},
-	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi cmd/firn/clientconfig"}, // what the commands have in common
+	{packages: "cmd/firn/cli", may: "cmd/firn/httpapi"}, // what the commands have in common
 	{packages: "cmd/firn/group", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{
@@ -294,6 +318,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/erase", may: "cmd/firn/cli cmd/firn/httpapi admin/view tiering/erase/keylist"},
+	{packages: "cmd/firn/link", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/undo", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/tier", may: "cmd/firn/cli admin/view"},
 	{
@@ -332,7 +357,7 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
-		testsMay: "cluster/registration cmd/firn/export/worker",
+		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker",
 	},
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // nextRelease knows a level more than this one.
-func nextRelease() []command.FeatureRange { return []command.FeatureRange{{Name: featureName, Max: 8}} }
+func nextRelease() []command.FeatureRange { return []command.FeatureRange{{Name: featureName, Max: 9}} }
 
 // The types of an update of a feature.
 const (
@@ -57,20 +57,20 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 			}
 		}
 		replace(nextRelease(), 1, 2)
-		c.updateLevel(1, 8, featureUpgrade, "supports levels 0 to 7")
+		c.updateLevel(1, 9, featureUpgrade, "supports levels 0 to 8")
 		replace(nextRelease(), 3)
-		if level := c.level(1); level != 7 {
+		if level := c.level(1); level != 8 {
 			t.Fatalf("level %d, and nobody has raised it", level)
 		}
 		replace(nil, 3, 1, 2)
 		replace(nextRelease(), 1, 2, 3)
 
-		c.updateLevel(2, 8, featureUpgrade)
+		c.updateLevel(2, 9, featureUpgrade)
 		c.updateLevel(2, 1, featureDowngrade, "would become unreadable")
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
-		c.refuses(3, "uses level 8 of firn.version", "supports 0 to 7")
+		c.refuses(3, "uses level 9 of firn.version", "supports 0 to 8")
 		c.members[3].features = nextRelease()
 		load.during("t", func() { c.begin(3) })
 		stop()
@@ -88,20 +88,20 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		for id := 1; id <= 4; id++ {
 			c.member(id).features = nextRelease()
 		}
-		c.beginAt(command.Level7, 1, 2, 3, 4)
+		c.beginAt(command.Level8, 1, 2, 3, 4)
 		behind := c.controllerOf(4)%3 + 1
 		c.stop(behind)
 		c.sleep(10 * time.Second)
-		c.updateLevel(4, 8, featureUpgrade, "has not recently reported")
+		c.updateLevel(4, 9, featureUpgrade, "has not recently reported")
 		c.members[behind].features = nil
 		c.begin(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 8, featureUpgrade, "does not support it")
+		c.updateLevel(4, 9, featureUpgrade, "does not support it")
 		c.members[behind].features = nextRelease()
 		c.restart(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 8, featureUpgrade)
-		if level := c.level(4); level != 8 {
+		c.updateLevel(4, 9, featureUpgrade)
+		if level := c.level(4); level != 9 {
 			t.Errorf("level %d", level)
 		}
 	})

@@ -250,7 +250,8 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	t.observe(cmd.ElapsedMs)
 	topic := *deleted.Topic
 	topic.Name, topic.FirstEpoch, topic.Partitions = cmd.Name, deleted.NextEpoch(), nil
-	topic.FormerNames = formerNames(deleted, cmd.Name)
+	topic.FormerNames, topic.Link = formerNames(deleted, cmd.Name), t.linkAfterUndo(deleted, cmd.Name)
+	t.noteDeleted(&topic, false)
 	if enabled := "true"; !settings.IsTiered(topic.Configs) { // the records are now only in the bucket
 		topic.Configs = alter(topic.Configs, []command.ConfigOp{{Name: "remote.storage.enable", Value: &enabled}})
 	}

@@ -69,7 +69,7 @@ func (t *transition) clampOffsets(topic *image.Topic, deleted *image.DeletedTopi
 	ends := undoEnds{atMs: deleted.DeletedAt + max(t.image.ElapsedMs-deleted.ElapsedMs, 0)}
 	for _, p := range topic.Partitions {
 		end := int64(math.MaxInt64)
-		if p.Tier != nil {
+		if p.Tier != nil && !topic.Linked() { // a link copies the missing records again
 			end = p.Tier.End
 		}
 		ends.offsets = append(ends.offsets, end)

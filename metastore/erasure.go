@@ -84,6 +84,7 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 		return err
 	}))
 	t.trimErasures()
+	t.noteErased(topic.ID)
 	t.enterStage(e, image.ErasureRewriting)
 	return nil
 }

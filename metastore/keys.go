@@ -23,6 +23,7 @@ import (
 //	's' user mechanism(1)      SCRAM credential
 //	'q' entity key(1)          quota
 //	'A' cluster                attachment
+//	'L' name                   link
 //
 // Keys of the tier space (state.SpaceTier):
 //
@@ -55,6 +56,7 @@ const (
 	keyCredential   = 's'
 	keyQuota        = 'q'
 	keyAttachment   = 'A'
+	keyLink         = 'L'
 
 	keyTier         = 's'
 	keyHead         = 'h'

@@ -32,7 +32,7 @@ func loadImage(db *state.DB) (*image.Image, error) {
 	l := loader{image: img, metadata: db.Space(state.SpaceMetadata), tier: db.Space(state.SpaceTier)}
 	for _, load := range []func() error{
 		l.loadCluster, l.loadFeatures, l.loadBrokers, l.loadConfigs, l.loadTopics, l.loadAccess, l.loadErasures,
-		l.loadAttachments,
+		l.loadAttachments, l.loadLinks,
 	} {
 		if err := load(); err != nil {
 			return nil, fmt.Errorf("load the metadata: %w", err)

@@ -18,6 +18,7 @@ const (
 	recordVersion3 = 3
 	recordVersion4 = 4
 	recordVersion5 = 5
+	recordVersion6 = 6
 )
 
 // parseRecord reads a value of the first version with read, which takes the fields behind the version.
@@ -143,6 +144,8 @@ func imageEndpoints(endpoints []command.Endpoint) []image.Endpoint {
 func encodeTopic(topic *image.Topic) []byte {
 	version := byte(recordVersion2)
 	switch {
+	case topic.Link != nil:
+		version = recordVersion6
 	case topic.Attached():
 		version = recordVersion5
 	case topic.FirstEpoch != 0:
@@ -164,11 +167,14 @@ func encodeTopic(topic *image.Topic) []byte {
 	if version > recordVersion4 {
 		dst = append(dst, topic.Source[:]...)
 	}
+	if version > recordVersion5 {
+		dst = command.AppendTopicLink(dst, topic.Link)
+	}
 	return dst
 }
 
 func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
-	return parseVersions("a topic", value, recordVersion5, func(c *command.Cursor, version uint8) *image.Topic {
+	return parseVersions("a topic", value, recordVersion6, func(c *command.Cursor, version uint8) *image.Topic {
 		topic := &image.Topic{ID: id, Name: c.String(), Internal: c.Bool(), Configs: c.Configs()}
 		if version > recordVersion {
 			topic.Origins = c.UUIDs()
@@ -184,6 +190,9 @@ func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
 		}
 		if version > recordVersion4 {
 			topic.Source = c.UUID()
+		}
+		if version > recordVersion5 {
+			topic.Link = c.TopicLink()
 		}
 		return topic
 	})

@@ -151,6 +151,7 @@ func (t *transition) deleteTopic(cmd command.DeleteTopic) error {
 		}
 	}
 	t.image = t.image.WithoutTopic(topic)
+	t.noteDeleted(topic, true)
 	t.delta.TopicsDeleted = append(t.delta.TopicsDeleted, topic)
 	return nil
 }

@@ -22,7 +22,8 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, refusal error) {
-	if err := cmp.Or(t.checkAttached(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd)); err != nil {
+	err := cmp.Or(t.checkAttached(cmd), t.checkLinked(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd))
+	if err != nil {
 		return nil, err
 	}
 	switch cmd := cmd.(type) {
@@ -59,6 +60,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 		return t.applyDecision(cmd)
 	case command.Attach, command.Detach, command.FollowSource:
 		return t.applyAttachment(cmd)
+	case command.ChangeLink, command.FollowLink, command.RaiseLeaderEpochs:
+		return t.applyLink(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
 	default:

@@ -19,6 +19,8 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/check"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
@@ -43,6 +45,8 @@ type front struct {
 	membership *membership
 	network    network.Network
 	handlers   *api.Handlers
+	links      *link.Service
+	linkCheck  *check.Checker
 	server     *server.Server
 	admin      *admin.Server
 	metrics    *adminmetrics.NodeCollector
@@ -70,7 +74,8 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.RegistryListener = f.advertisedRegistry
 	options.ExportsTables = deps.Exporter != nil
 	handlers := api.New(options)
-	f.handlers = handlers
+	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
+	f.linkCheck = newLinkChecker(b, p, f.links, deps)
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
@@ -100,8 +105,9 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta,
 		Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
-		Routes: slices.Concat(apiRoutes(b, h, p, deps), erasureRoutes(b, p, f.tables), messageRoutes(b, p, deps.Network)),
-		Kafka:  api.NewOnBehalf(handlers, p.questions),
+		Routes: slices.Concat(apiRoutes(b, h, p, deps), erasureRoutes(b, p, f.tables), messageRoutes(b, p, deps.Network),
+			linkRoutes(b, p, f.linkCheck)),
+		Kafka: api.NewOnBehalf(handlers, p.questions),
 	})
 	return f
 }
@@ -144,6 +150,7 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	f.registry.run(parts, f.base)
 	if !f.base.Restoring {
 		parts.Run("tables", f.tables.Run)
+		parts.Run("links", f.links.Run)
 	}
 	return nil
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
+	"github.com/firnlog/firn/cluster/link/copier"
+	"github.com/firnlog/firn/cluster/link/groups"
+	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/cluster/peers"
 	"github.com/firnlog/firn/cluster/rebalance"
 	"github.com/firnlog/firn/cluster/schemas"
@@ -43,6 +46,9 @@ type partitions struct {
 	questions    *peers.Questions
 	replicas     *replica.Manager
 	fetcher      *fetcher.Fetcher // has the partitions that others lead follow them
+	sources      *source.Clients  // of links
+	linkGroups   *groups.Follower
+	copier       *copier.Copier
 	quotas       *quota.Quotas
 	producerIDs  *txn.ProducerIDs
 	coordinators *coordination.Coordinators
@@ -95,9 +101,8 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
-	p.producerIDs = txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) {
-		return producerIDBlock(ctx, b)
-	})
+	p.addLinks(parts, b, deps)
+	p.producerIDs = newProducerIDs(b)
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
 		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
@@ -112,7 +117,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Groups: b.Config.Groups, GroupCodec: b.Config.OffsetsTopic.Codec, ShareIntervals: b.Config.ShareIntervals,
 		Checkpoint:   func(ctx context.Context) (*checkpoint.Checkpoint, error) { return newestCheckpoint(ctx, b, h.bucket) },
 		Recommitted:  h.checkpoints.HurryOffsets,
-		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs,
+		Transactions: b.Config.Transactions, ProducerIDs: p.producerIDs, Links: p.linkGroups,
 		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})
 	parts.OnStop(p.coordinators.Drain)
@@ -203,6 +208,15 @@ func (p *partitions) logEvents(tier *tiering.Manager) storage.Events {
 
 // producerIDBlockSize is how many producer ids one command of the metastore hands out.
 const producerIDBlockSize = 1000
+
+// newProducerIDs returns an allocator that drops its block when a link moves the cluster to another range.
+func newProducerIDs(b *base.Base) *txn.ProducerIDs {
+	ids := txn.NewProducerIDs(func(ctx context.Context) (first, end int64, err error) { return producerIDBlock(ctx, b) })
+	ids.Usable = func(id int64) bool {
+		return image.ProducerIDRange(id) == image.ProducerIDRange(b.Meta.Image().NextProducerID)
+	}
+	return ids
+}
 
 func producerIDBlock(ctx context.Context, b *base.Base) (first, end int64, err error) {
 	result, err := b.Meta.Propose(ctx, command.AllocateProducerIDs{Broker: b.Config.NodeID, Count: producerIDBlockSize})

@@ -22,6 +22,7 @@ func (n *Node) run() {
 	parts.Run("connections to brokers", p.peers.Run)
 	parts.Run("replication", p.fetcher.Run)
 	parts.Run("groups", p.coordinators.Groups.Run)
+	parts.Run("linked groups", p.linkGroups.Run)
 	parts.Run("transactions", p.coordinators.Transactions.Run)
 	parts.Run("orphaned transactions", p.coordinators.EndOrphans)
 	parts.Run("tiering", h.tier.Run)
@@ -41,6 +42,7 @@ func (n *Node) run() {
 	parts.Run("rebalancing", p.rebalancer.Run)
 	if !b.Restoring {
 		parts.Run("attachments", h.attachments.Run)
+		parts.Run("link copies", p.copier.Run)
 	}
 	if b.Config.JoinsVoters() && !b.Restoring {
 		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })
@@ -55,6 +57,7 @@ func (n *Node) follow() {
 		n.partitions.coordinators.Apply, // leads the journals that are led
 		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
 		n.applySettings,
+		n.partitions.linkGroups.Apply,
 		n.partitions.upkeep.WakeForDue(n.partitions.retention),
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,

@@ -31,6 +31,8 @@ type Facts struct {
 	Cordoned []kafka.BrokerID
 	// Attachments are as the controller reports them.
 	Attachments []view.Attachment
+	// Links are as the controller reports them.
+	Links []view.Link
 }
 
 // Report is what a node knows of itself. It goes between nodes as JSON, so its fields keep their names.

@@ -24,6 +24,8 @@ type Health struct {
 	Cordoned func(*image.Image) []kafka.BrokerID
 	// Erasures returns those that are running. It may be nil.
 	Erasures func(context.Context) []view.Erasure
+	// Links describes the cluster links. It may be nil.
+	Links func(context.Context) []view.Link
 	// BrokerListener is inter.broker.listener.name.
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
@@ -58,6 +60,9 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	meta := h.Nodes.Metadata
 	facts := &health.Facts{Node: h.Nodes.Self, BrokerListener: h.BrokerListener, Silent: map[kafka.BrokerID]string{}}
 	var asking sync.WaitGroup
+	if h.Links != nil {
+		asking.Go(func() { facts.Links = h.Links(ctx) })
+	}
 	if h.Erasures != nil {
 		asking.Go(func() { facts.Erasures = h.Erasures(ctx) })
 	}

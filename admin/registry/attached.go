@@ -73,9 +73,20 @@ func (a *API) scope(r *request, path []string) ([]string, error) {
 	return path, err
 }
 
+// readOnly reports whether the schemas belong to an attached cluster, or to the source of a link.
+func (r *Reader) readOnly() bool { return !r.source.IsZero() || r.linked() }
+
+func (r *Reader) linked() bool {
+	if r.image == nil {
+		return false
+	}
+	topic, found := r.image().SchemasTopic(r.source)
+	return found && topic.Linked()
+}
+
 // mode returns the mode that applies to a subject.
 func (r *Reader) mode(state *registry.State, subject string) string {
-	if !r.source.IsZero() {
+	if r.readOnly() {
 		return registry.ReadOnly
 	}
 	return state.EffectiveMode(subject)
@@ -84,6 +95,10 @@ func (r *Reader) mode(state *registry.State, subject string) string {
 // checkArrived fails if the source may have assigned an id whose schema is not in its bucket yet. Records can get there
 // first, and clients treat "not found" as final. An id that is not an int32 stands for any schema.
 func (r *Reader) checkArrived(state *registry.State, id any) error {
+	if number, numbered := id.(int32); numbered && r.linked() && number > state.Stats().HighestID {
+		return registry.Errorf(registry.StoreError, "The link has copied schemas only up to id %d: retry later.",
+			state.Stats().HighestID)
+	}
 	if r.source.IsZero() {
 		return nil
 	}

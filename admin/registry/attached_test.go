@@ -73,3 +73,18 @@ func TestASchemaThatTheSourceHasNotUploadedYetIsUnavailable(t *testing.T) {
 		t.Errorf("the incomplete list %v is returned", ids)
 	}
 }
+
+func TestALinkedRegistryIsReadOnlyUntilItIsPromoted(t *testing.T) {
+	for state, want := range map[image.LinkState][3]string{
+		image.LinkCopying: {"READONLY", "string", "retry later"}, image.LinkOpen: {"READWRITE", "string", "40403"},
+	} {
+		img := image.Empty().WithTopic(&image.Topic{ID: kafka.UUID{9}, Name: settings.RegistryTopic, Link: &image.TopicLink{State: state}})
+		for i, path := range []string{"/mode", "/schemas/ids/1", "/schemas/ids/2"} {
+			response := httptest.NewRecorder()
+			New(nil, nil).WithAttached(storesOf(t, img)).Serve(response, httptest.NewRequest(http.MethodGet, path, nil), nil)
+			if !strings.Contains(response.Body.String(), want[i]) {
+				t.Errorf("state %d, %s: got %s, want %s", state, path, response.Body, want[i])
+			}
+		}
+	}
+}

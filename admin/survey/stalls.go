@@ -37,7 +37,9 @@ func (w *Watch) stalls() map[stall]string {
 			continue
 		}
 		log, err := partition.Log()
-		if err == nil {
+		if err == nil && partition.Linked() { // it takes no writes, and its transactions are the source's
+			err = log.Err()
+		} else if err == nil {
 			err = log.CheckAppend()
 			if stable := log.LastStableOffset(); stable < log.HighWatermark() {
 				found[stall{transactionOpen, tp, stable}] = ""

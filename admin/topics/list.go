@@ -95,6 +95,9 @@ func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
 		Name: topic.Name, Internal: topic.Internal, Partitions: len(topic.Partitions), Rate: logs.Rate(topic.ID),
 		Attached: topic.Attached(),
 	}
+	if topic.Linked() {
+		sum.Link = topic.Link.Name
+	}
 	for i, p := range topic.Partitions {
 		if i == 0 {
 			sum.Replicas = len(p.Replicas)

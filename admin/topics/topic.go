@@ -52,6 +52,10 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 		may, no := &shown.Actions, view.Action{Why: "the topic is attached from another cluster, and is read-only"}
 		may.Produce, may.AddPartitions, may.Compact, may.Delete = no, no, no, no
 	}
+	if f.topic.Linked() {
+		no := view.Action{Why: "the topic is a copy, and is read-only until `firn link promote " + f.topic.Link.Name + "`"}
+		shown.Actions.Produce, shown.Actions.AddPartitions = no, no
+	}
 	for i, p := range f.topic.Partitions {
 		log := f.logs.Of(f.topic.ID, int32(i))
 		partition := view.TopicPartition{

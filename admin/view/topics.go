@@ -29,7 +29,8 @@ type TopicRow struct {
 	GroupCount  int        `json:"group_count"`  // number of groups with committed offsets in it
 	Groups      []GroupLag `json:"groups"`       // the three groups with the highest lag
 
-	Attached bool `json:"attached,omitempty"` // it is served from another cluster's bucket
+	Attached bool   `json:"attached,omitempty"` // it is served from another cluster's bucket
+	Link     string `json:"link,omitempty"`     // the link that copies it, until it is promoted
 }
 
 // GroupLag is the lag of a group in one topic.

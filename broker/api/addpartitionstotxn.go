@@ -107,8 +107,9 @@ func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 }
 
 // check refuses what clients may not write to, and what is not there; the rest is not attempted then.
+// With a linked topic, the client retries until the promotion, so the coordinator owes that topic no marker.
 func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
-	img, good := h.options.Metadata.Image(), true
+	img, good, linked := h.options.Metadata.Image(), true, false
 	for i, tp := range c.partitions {
 		topic, exists := img.Heading(tp.Topic)
 		switch {
@@ -117,10 +118,15 @@ func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 			c.errs[i], good = kafka.TopicAuthorizationFailed, false
 		case !exists || !topic.Has(tp.Partition):
 			c.errs[i], good = kafka.UnknownTopicOrPartition, false
+		case topic.Linked():
+			linked = true
 		}
 	}
 	if good {
-		return true
+		if linked {
+			c.fail(kafka.ConcurrentTransactions)
+		}
+		return !linked
 	}
 	for i := range c.errs {
 		if c.errs[i] == nil {

@@ -69,6 +69,9 @@ func (h *Handlers) addPartitions(ctx context.Context, who audit.Who, asked *kmsg
 	if err := checkNotInternal(topic.Name, "given more partitions"); err != nil {
 		return false, err
 	}
+	if topic.Linked() {
+		return false, image.LinkedError(topic.Heading(), kafka.PolicyViolation)
+	}
 	if topic.Attached() {
 		return false, image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
 	}

@@ -141,21 +141,29 @@ func noTopic(name string) error {
 	return fmt.Errorf("topic %q does not exist: %w", name, kafka.UnknownTopicOrPartition)
 }
 
-func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Image, topic *image.Topic) error {
+func (h *Handlers) planDeletion(img *image.Image, topic *image.Topic) (cmd command.DeleteTopic, err error) {
 	broker := h.options.Layers(img).Lookup
 	cfg, err := settings.ResolveTopic(topic.Configs, broker)
 	if err != nil {
-		return fmt.Errorf("read the settings of topic %q, which decide whether its remote segments are deleted: %w",
+		return cmd, fmt.Errorf("read the settings of topic %q, which decide whether its remote segments are deleted: %w",
 			topic.Name, err)
 	}
-	if err := mutate(ctx, len(topic.Partitions)); err != nil {
-		return err
-	}
-	cmd := command.DeleteTopic{ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !cfg.RemoteDelete}
+	cmd = command.DeleteTopic{ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !cfg.RemoteDelete}
 	level := img.FeatureLevel(command.Feature)
 	undo, kept := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, level, topic.HasRemoteSegments())
 	if kept || topic.HiddenDueMs() > cmd.ElapsedMs {
 		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = time.Now().UnixMilli(), undo.MinMs, undo.MaxMs
+	}
+	return cmd, nil
+}
+
+func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Image, topic *image.Topic) error {
+	cmd, err := h.planDeletion(img, topic)
+	if err != nil {
+		return err
+	}
+	if err := mutate(ctx, len(topic.Partitions)); err != nil {
+		return err
 	}
 	_, err = h.options.Metadata.Propose(ctx, cmd)
 	err = commitError(err)

@@ -89,6 +89,12 @@ func (h *Handlers) ensureInternalTopic(ctx context.Context, name string) (*image
 	}
 }
 
+// CreateOffsetsTopic creates __consumer_offsets unless it exists.
+func (h *Handlers) CreateOffsetsTopic(ctx context.Context) error {
+	_, err := h.ensureInternalTopic(ctx, kafka.GroupMetadataTopic)
+	return err
+}
+
 func (h *Handlers) makeInternalTopic(ctx context.Context, name string) (*image.Topic, error) {
 	img := h.options.Metadata.Image()
 	if topic, ok := img.Topic(name); ok {

@@ -69,7 +69,7 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 		resp.Topics = h.askedTopics(c, img, request, failed)
 	}
 	if brokerinfo.Asked(&request.UnknownTags) {
-		markAttached(img, resp.Topics)
+		markSources(img, resp.Topics)
 	}
 	if unlisted := h.unlisted(img, conn); len(unlisted) > 0 {
 		for i := range resp.Topics {
@@ -89,12 +89,15 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 	return resp
 }
 
-// markAttached adds their source to attached topics.
-func markAttached(img *image.Image, topics []kmsg.MetadataResponseTopic) {
+// markSources adds their source to attached topics, and their link to linked ones.
+func markSources(img *image.Image, topics []kmsg.MetadataResponseTopic) {
 	for i := range topics {
 		topic, _ := img.HeadingByID(topics[i].TopicID)
 		if attachment, found := img.Attachment(topic.Source); found && topics[i].ErrorCode == 0 {
 			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
+		}
+		if topic.Linked() && topics[i].ErrorCode == 0 {
+			brokerinfo.AddLink(&topics[i], topic.Link.Name, topic.Link.SourceCluster)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 			return true
 		}
 	}
-	return unknownName && len(img.Attachments()) > 0 // an attached topic comes with its source's offsets
+	return unknownName && len(img.Attachments())+len(img.Links()) > 0 // such a topic comes with its source's offsets
 }
 
 // awaitsSource reports whether a requested topic is attached, but its source's checkpoint has not been read since a

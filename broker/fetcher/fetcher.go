@@ -48,7 +48,7 @@ type Config struct {
 	Timeout time.Duration
 }
 
-// Options are what a Fetcher is made of. All fields are needed.
+// Options are what a Fetcher is made of. All fields but Registerer are needed.
 type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -91,7 +91,9 @@ func New(options Options) *Fetcher {
 		partition: map[kafka.TopicIDPartition]*place{}, workers: map[workerKey]*worker{},
 	}
 	f.threads.Store(int32(options.Config.Threads))
-	f.counts.register(options.Registerer)
+	if options.Registerer != nil {
+		f.counts.register(options.Registerer)
+	}
 	return f
 }
 

@@ -74,7 +74,8 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 	var list []coordinator.Record
 	for i := range request.Topics {
 		topic := &request.Topics[i]
-		undoneAt := t.coordinator.endsOf(topic.Topic).AtMs
+		linked := t.coordinator.linked(topic.Topic, 0)
+		cutAt := max(t.coordinator.endsOf(topic.Topic).AtMs, linked.LinkedAt, linked.PromotedAt)
 		for j := range topic.Partitions {
 			partition := &topic.Partitions[j]
 			if tooLong(partition.Metadata, t.coordinator.options.Config.MaxMetadataLength) {
@@ -93,8 +94,8 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 				return nil, nil, err
 			}
 			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
-			if undoneAt > 0 { // so that clamp leaves it alone, also if this clock is behind
-				value.CommitTimestamp = max(value.CommitTimestamp, undoneAt+1)
+			if cutAt > 0 { // so that clamp leaves it alone, also if this clock is behind
+				value.CommitTimestamp = max(value.CommitTimestamp, cutAt+1)
 			}
 			list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
 		}

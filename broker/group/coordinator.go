@@ -40,6 +40,7 @@ type Options struct {
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
 	Undo       Undo    // nil: the offsets of deleted topics are not saved
 	Sources    Sources // nil: no topic is attached
+	Links      Links   // nil: no topic is linked
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config

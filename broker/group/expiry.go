@@ -59,7 +59,8 @@ func (r *registry) expire(s *slot, now time.Time) error {
 	kept := len(s.appended) > 0 || len(r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, s.id))) > 0
 	err := r.eachOffset(s.id, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		_, appended := s.appended[string(encoded)]
-		if appended || r.shard.Staged(encoded) || !expired(expiry, key.Topic, value, retention, now) {
+		if appended || r.shard.Staged(encoded) || !expired(expiry, key.Topic, value, retention, now) ||
+			r.coordinator.heldByLink(key, now) {
 			kept = true
 			return nil
 		}

@@ -18,6 +18,13 @@ import (
 // requireStable answers UNSTABLE_OFFSET_COMMIT for offsets that an open transaction is about to replace (KIP-447), and
 // waits for commits that came before.
 func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
+	if c.follows(asked.Group, "") {
+		return c.fetchLinked(asked, requireStable)
+	}
+	return c.fetchStored(asked, requireStable)
+}
+
+func (c *Coordinator) fetchStored(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
 	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
 	return c.serve(asked.Group, refuse, func(t turn) (machine.Step, error) {
 		if c.awaitsOffsets(asked) {
@@ -190,7 +197,7 @@ func NoOffset(partition int32) kmsg.OffsetFetchResponseGroupTopicPartition {
 }
 
 func fillOffset(answer *kmsg.OffsetFetchResponseGroupTopicPartition, value *kmsg.OffsetCommitValue) {
-	answer.Offset, answer.LeaderEpoch, answer.Metadata = value.Offset, value.LeaderEpoch, &value.Metadata
+	answer.Offset, answer.LeaderEpoch, answer.Metadata = value.Offset, max(value.LeaderEpoch, -1), &value.Metadata
 }
 
 // FetchRefused is the answer for a group as a whole.

@@ -57,7 +57,7 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 	refuse := func(err error) kmsg.Response { return ReadShareStateRefused(request, errorCode(err)) }
 	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
 		changes, response := t.stateChanges(kafka.UnknownTopicOrPartition), ReadShareStateRefused(request, kafka.None)
-		sourceStarts := sync.OnceValues(t.sourceStarts)
+		sourceStarts, lookup := sync.OnceValues(t.sourceStarts), Lookup{Group: request.GroupID, Share: true}
 		for i, topic := range request.Topics {
 			for j, p := range topic.Partitions {
 				tp, result := kafka.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}, &response.Topics[i].Partitions[j]
@@ -69,7 +69,7 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 					if err != nil {
 						return state, err
 					}
-					return state.Open(kafka.LeaderEpoch(p.LeaderEpoch), log)
+					return t.openState(state, tp, kafka.LeaderEpoch(p.LeaderEpoch), log, &lookup)
 				})
 				if err != nil {
 					result.ErrorCode, result.ErrorMessage = int16(errorCode(err)), problem(err)
@@ -83,6 +83,7 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 				}
 			}
 		}
+		t.claimStarts(lookup)
 		return response, changes.store(t)
 	})
 }

@@ -58,6 +58,7 @@ func (c *Coordinator) endsOf(topic string) Ends {
 // an offset if no coordinator saw the topic as deleted.
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
 	c.dropEpochAhead(key, value)
+	c.linked(key.Topic, key.Partition).cutOffset(key.Group, value)
 	ends := c.endsOf(key.Topic)
 	if p := int(key.Partition); p >= 0 && p < len(ends.Offsets) && value.Offset > ends.Offsets[p] &&
 		value.CommitTimestamp <= ends.AtMs && !differ(value.TopicID, ends.TopicID) && !kafka.IsImportPosition(key.Group) {
@@ -201,11 +202,16 @@ func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id str
 			return
 		}
 		defer r.settle(s)
-		if err := do(r, s); err != nil || s.lastAppended() == 0 {
+		err = do(r, s)
+		end := s.lastAppended()
+		if s.isShare() && s.inFlight > 0 {
+			end = s.awaited
+		}
+		if err != nil || end == 0 {
 			applied.Resolve(err)
 			return
 		}
-		r.await(s, s.lastAppended(), applied.Resolve)
+		r.await(s, end, applied.Resolve)
 	}()
 	select {
 	case <-applied.Done():
@@ -242,6 +248,11 @@ func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 			return errChanged
 		}
 	}
+	return r.appendRecords(s, list)
+}
+
+// appendRecords appends offsets that no client has committed, and creates the group if necessary.
+func (r *registry) appendRecords(s *slot, list []coordinator.Record) error {
 	if s.group == nil && len(list) > 0 {
 		r.put(s, classic.New(s.id, r.coordinator.options.Config.Classic, time.Now()))
 	}

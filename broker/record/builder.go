@@ -106,6 +106,15 @@ func (b *Builder) Build() Batch {
 	return batch
 }
 
+// NewEmptyBatch returns a batch without records that takes up one offset, as compaction can leave it.
+func NewEmptyBatch(offset int64) Batch {
+	opts := PlainProducer()
+	opts.BaseOffset = offset
+	b := NewBuilder(opts)
+	b.lastDelta = 0
+	return b.Build()
+}
+
 // writeHeader fills in all fields of the header of a batch whose records are in place.
 func (b *Builder) writeHeader(batch Batch) {
 	attributes := int16(b.opts.Codec)

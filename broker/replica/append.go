@@ -52,6 +52,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	if err != nil {
 		return Appended{}, record.Summary{}, err
 	}
+	if state.linked() { // every client retries this
+		return Appended{}, record.Summary{}, p.errLinked(state, kafka.NotEnoughReplicas)
+	}
 	if log.EndOffset() < state.hiddenEnd() {
 		return Appended{}, record.Summary{}, p.errAppendHidden()
 	}
@@ -84,6 +87,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 		return Appended{}, summary, fmt.Errorf("a batch of %d bytes for %s exceeds segment.bytes=%d: %w",
 			len(batch), p.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
+	if err := p.checkOrderAtPromotion(state, batch, now); err != nil {
+		return Appended{}, summary, err
+	}
 	breakage.Stall() // the leadership may end here
 	appended, err := p.append(log, state, batch, summary, request,
 		storage.AppendOptions{AppendedAt: now, Guard: request.Guard})
@@ -107,6 +113,9 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 ) (Appended, error) {
 	if p.Attached() { // the broker's own batches
 		return Appended{}, p.errReadOnly(kafka.InvalidTopic)
+	}
+	if state.linked() && !batch.IsControl() {
+		return Appended{}, p.errLinked(state, kafka.NotEnoughReplicas)
 	}
 	p.manager.options.Heavy.BeginLive(len(batch))
 	defer p.manager.options.Heavy.EndLive()

@@ -188,10 +188,11 @@ func (m *Manager) open(fresh []opening) {
 // has changed; settings alone make no difference to those.
 func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	previous := p.state.Load()
+	topic, _ := p.manager.newest().HeadingByID(p.id.ID)
 	next := &leadership{
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
-		adding: len(spec.Adding), moving: spec.Moving(),
+		adding: len(spec.Adding), moving: spec.Moving(), link: topic.Link, firstEpoch: topic.FirstEpoch,
 	}
 	if spec.Tier != nil {
 		next.erasedBelow = min(p.manager.newest().ErasedBelow(p.id), spec.Tier.End)
@@ -222,7 +223,9 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		p.applyAttached(spec, next)
 		return
 	}
-	p.log.SetConfig(LogConfig(cfg))
+	logConfig := LogConfig(cfg)
+	logConfig.RollByAppendTime = next.linked()
+	p.log.SetConfig(logConfig)
 	p.log.SetShownStart(next.hiddenEnd())
 	p.flushByPlaces(spec)
 	p.beginLeadership(previous, next, spec)
@@ -234,6 +237,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	if previous == nil || next.followers != nil || next.replicas < previous.replicas {
 		p.advance() // what was on disk at the start is as safe as it can be with an ISR of one
 	}
+	p.applyLink(previous, next)
 }
 
 // topicCounts finds or makes the counters of a topic. Only Apply uses the map.
@@ -319,6 +323,7 @@ func (p *Partition) forget() {
 	}
 	p.state.Store(&state)
 	p.noteLeader(nil, &state)
+	p.applyLink(nil, &state)
 	p.changed()
 }
 

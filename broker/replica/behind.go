@@ -23,6 +23,12 @@ func isBehind(read storage.ReadResult, committed int64) bool {
 // appendFetched appends what the leader has sent. Records that are committed without this replica keep no producer
 // waiting, and go in steps.
 func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, answer Fetched) error {
+	if first := p.state.Load().firstEpoch; first > 0 && len(answer.Records) >= record.HeaderSize &&
+		record.Batch(answer.Records).LeaderEpoch() < first {
+		if err := log.MarkFirstEpoch(first); err != nil {
+			return err
+		}
+	}
 	budget := p.manager.options.Heavy
 	if answer.HighWatermark <= log.EndOffset() {
 		budget.BeginLive(len(answer.Records))

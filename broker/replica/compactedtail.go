@@ -19,7 +19,7 @@ const maxEpochsAhead = 256
 
 // epochsAhead returns the leader epochs from a follower's fetch offset on, unless it has reached the current one.
 func epochsAhead(log *storage.Log, f *FetchPartition) []storage.EpochEntry {
-	if f.LastFetchedEpoch >= f.CurrentLeaderEpoch {
+	if f.LastFetchedEpoch >= f.CurrentLeaderEpoch || f.Partition.Linked() && f.LastFetchedEpoch >= log.LatestEpoch() {
 		return nil
 	}
 	epochs := log.Epochs()
@@ -40,7 +40,7 @@ func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, 
 func (p *Partition) hasUnprovenTail(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) bool {
 	end := log.EndOffset()
 	return response.HighWatermark > end && p.knownCommitted() < end &&
-		(p.Config().CleanupCompact || startsAbove(response.Records, end)) && log.LatestEpoch() < epoch
+		(p.Config().CleanupCompact || startsAbove(response.Records, end)) && (log.LatestEpoch() < epoch || p.Linked())
 }
 
 // startsAbove reports whether there is a gap between an offset and the first batch of some records.

@@ -235,6 +235,11 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 		}
 	}
 	if f.params.Follower != nil && !f.noted && wanted.Err == nil {
+		if wanted.Partition.Linked() {
+			if result, ahead := wanted.Partition.followerAhead(wanted); ahead {
+				return result, nil
+			}
+		}
 		if err := wanted.Partition.noteFetch(f.params.Follower, wanted); err != nil {
 			return failed(err), nil
 		}

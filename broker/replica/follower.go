@@ -138,7 +138,7 @@ func (p *Partition) followHighWatermark() {
 func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders storage.EpochEndOffset) error {
 	end, to := log.EndOffset(), log.DivergesAt(leaders)
 	// What this replica has deleted locally is in the bucket or has expired, whatever it had at those offsets.
-	if from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark(); from < committed {
+	if from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark(); from < committed && !p.Linked() {
 		if current := p.state.Load().epoch; current != epoch { // the high watermark may belong to the new epoch
 			return fmt.Errorf("cannot truncate %s in leader epoch %d: the current epoch is %d: %w",
 				p.topicPartition, epoch, current, kafka.FencedLeaderEpoch)

@@ -62,12 +62,16 @@ func (p *Partition) moveLogStart(ctx context.Context, seen, offset int64, disabl
 	if p.Config().Hold {
 		return settings.HeldError(p.topicPartition.Topic)
 	}
-	if state.tier != nil {
-		if hide := p.manager.options.Hide; hide != nil {
-			if hidden, err := hide(ctx, p.id, seen, offset, disabling); hidden || err != nil {
-				return err
-			}
+	if hide := p.manager.options.Hide; hide != nil && state.tier != nil {
+		if hidden, err := hide(ctx, p.id, seen, offset, disabling); hidden || err != nil {
+			return err
 		}
+	}
+	return p.removeBelow(ctx, log, state, offset)
+}
+
+func (p *Partition) removeBelow(ctx context.Context, log *storage.Log, state *leadership, offset int64) error {
+	if state.tier != nil {
 		if err := p.manager.options.Remote.AdvanceStart(ctx, p.id, offset); err != nil {
 			return err
 		}

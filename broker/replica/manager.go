@@ -83,6 +83,7 @@ type Manager struct {
 	draining  atomic.Bool
 	cutOff    atomic.Bool // by the last look at InTouch
 	led       leadersChanged
+	copies    leadersChanged
 	copied    atomic.Int64                   // bytes, by followers
 	counts    map[kafka.TopicID]*topicCounts // used by Apply only
 	totals    topicCounts                    // of all topics, those that are gone included
@@ -123,6 +124,7 @@ func NewManager(options Options) *Manager {
 		wishes:    newWishes(),
 		cold:      newColdLane(options.Registerer),
 		led:       newLeadersChanged(),
+		copies:    newLeadersChanged(),
 		byName:    map[kafka.TopicPartition]*Partition{},
 		byID:      map[kafka.TopicIDPartition]*Partition{},
 		image:     image.Empty(),

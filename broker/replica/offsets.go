@@ -167,6 +167,10 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage
 	end := log.EndOffsetForEpoch(epoch)
 	if p.Attached() {
 		end = sourceEpochEnd(log, epoch)
+	} else if p.Linked() {
+		if end, err = p.consumerEpochEnd(log, epoch); err != nil {
+			return end, err
+		}
 	}
 	if start := log.ShownStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
 		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
@@ -208,6 +212,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 	}
 	if p.Attached() {
 		return unknownOffset, p.errReadOnly(kafka.PolicyViolation)
+	}
+	if state := p.state.Load(); state.linked() && !state.link.Keep {
+		return unknownOffset, p.errLinked(state, kafka.PolicyViolation)
 	}
 	if cfg := p.config.Load(); cfg.CleanupCompact && !cfg.CleanupDelete {
 		return unknownOffset, fmt.Errorf("cannot delete records of %s: its cleanup.policy is only compact: %w",

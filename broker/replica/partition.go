@@ -53,6 +53,10 @@ type Partition struct {
 	nextFetch         chan struct{}
 	rereplicates      atomic.Bool // the log starts too late, and is discarded as soon as that is safe
 	reportsLocalStart bool        // as of the last image; the manager's applying guards it
+
+	// Of the leader of a linked partition: see Copy.
+	sourceEnd  atomic.Pointer[storage.EpochEndOffset]
+	truncation atomic.Pointer[sourceTruncation]
 }
 
 // leadership is what the metadata says of a partition, as one value so that a reader never mixes two of them.
@@ -67,6 +71,9 @@ type leadership struct {
 	tier     *image.TierState
 	inSync   bool // this broker is in the ISR
 	deleted  bool
+	// link and firstEpoch are those of the topic.
+	link       *image.TopicLink
+	firstEpoch kafka.LeaderEpoch
 	// erasedBelow is the offset below which only remote segments are read, because of an erasure.
 	erasedBelow int64
 	// alwaysInSync says that this process has had this log in the ISR since the first leader epoch.

@@ -118,9 +118,12 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	result = borders(log)
 	if params.Follower != nil {
 		result.LogStartOffset = log.LogStartOffset() // it replicates hidden records too
-	}
-	if params.Follower != nil && f.Partition.Config().CleanupCompact {
-		result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
+		if f.Partition.Config().CleanupCompact {
+			result.Cleaned = f.Partition.CleanedBesides(params.Follower.ID)
+		}
+	} else if f.Partition.Linked() && awaitsSource(log, f) {
+		result.AtEnd = true
+		return result, nil
 	}
 	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
 		diverging, differs := divergence(log, f)
@@ -226,6 +229,9 @@ func (m *Manager) readLocal(log *storage.Log, req storage.ReadRequest) (storage.
 // the result has none either.
 func divergence(log *storage.Log, f *FetchPartition) (ours storage.EpochEndOffset, differs bool) {
 	ours = log.EndOffsetForEpoch(f.LastFetchedEpoch)
+	if ours.Epoch == kafka.NoLeaderEpoch && f.Partition.Linked() {
+		ours = linkedEpochEnd(log, f.LastFetchedEpoch)
+	}
 	differs = ours.Epoch < f.LastFetchedEpoch || ours.EndOffset < f.Offset
 	return ours, differs && !breakage.NoEpochCheck
 }

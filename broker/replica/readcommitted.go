@@ -13,6 +13,17 @@ import (
 func (p *Partition) ReadCommitted(ctx context.Context, offset int64, lastEpoch kafka.LeaderEpoch, maxBytes int) (
 	FetchResult, error,
 ) {
+	return p.readCopy(ctx, offset, lastEpoch, FetchParams{MaxBytes: maxBytes, Isolation: ReadCommitted})
+}
+
+// ReadBatch is ReadCommitted for the one batch at an offset, which may be part of an open transaction.
+func (p *Partition) ReadBatch(ctx context.Context, offset int64) (FetchResult, error) {
+	return p.readCopy(ctx, offset, kafka.NoLeaderEpoch, FetchParams{MaxBytes: 1, Isolation: ReadUncommitted})
+}
+
+func (p *Partition) readCopy(ctx context.Context, offset int64, lastEpoch kafka.LeaderEpoch, params FetchParams) (
+	FetchResult, error,
+) {
 	epoch := p.LeaderEpoch()
 	if _, err := p.FindOffset(ctx, OffsetQuery{Timestamp: TimestampLatest, CurrentLeaderEpoch: epoch}); err != nil {
 		return FetchResult{}, err
@@ -20,8 +31,8 @@ func (p *Partition) ReadCommitted(ctx context.Context, offset int64, lastEpoch k
 	if offset < 0 {
 		offset = p.log.ShownStartOffset()
 	}
-	fetch := p.manager.Fetch(ctx, FetchParams{MaxBytes: maxBytes, Isolation: ReadCommitted}, []FetchPartition{{
-		Partition: p, Offset: offset, MaxBytes: maxBytes, CurrentLeaderEpoch: epoch, LastFetchedEpoch: lastEpoch,
+	fetch := p.manager.Fetch(ctx, params, []FetchPartition{{
+		Partition: p, Offset: offset, MaxBytes: params.MaxBytes, CurrentLeaderEpoch: epoch, LastFetchedEpoch: lastEpoch,
 	}}, nil)
 	if done := fetch.Done(); done != nil {
 		select {

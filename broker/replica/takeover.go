@@ -25,7 +25,11 @@ func (p *Partition) lead(previous, next *leadership) {
 			return
 		}
 	}
-	p.log.Lead(next.epoch)
+	if next.onlySourceEpochs() {
+		p.leadLinked(previous, next)
+	} else {
+		p.log.Lead(next.epoch)
+	}
 	if next.tier != nil {
 		p.log.SetHighWatermark(max(next.tier.End, next.hiddenEnd())) // only committed records are hidden
 	}

@@ -22,7 +22,10 @@ const NoGuard = storage.NoGuard
 // BeginVerification tells whether the transaction coordinator must be asked before the records may be appended, and
 // gives the guard to append them with; NoGuard if not.
 func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard, error) {
-	log, err := p.leaderLog(kafka.NoLeaderEpoch)
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	if err == nil && state.linked() {
+		err = p.errLinked(state, kafka.NotEnoughReplicas)
+	}
 	if err != nil || p.Attached() { // Append rejects the records
 		return NoGuard, err
 	}
@@ -111,6 +114,9 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if p.Attached() { // the transaction has no records here, and must be able to end
 		return CommitItem{Partition: p, LeaderEpoch: state.epoch}, nil
 	}
+	if state.linked() {
+		return CommitItem{}, p.errLinked(state, kafka.PolicyViolation)
+	}
 	if err := p.checkInsyncReplicas(state); err != nil {
 		return CommitItem{}, err
 	}
@@ -134,7 +140,7 @@ type OpenTransaction struct {
 func (m *Manager) OpenTransactions() (open []OpenTransaction) {
 	for _, p := range m.Partitions() {
 		log, state, err := p.leading(kafka.NoLeaderEpoch)
-		if err != nil || log.LastStableOffset() >= log.HighWatermark() {
+		if err != nil || state.linked() || log.LastStableOffset() >= log.HighWatermark() {
 			continue
 		}
 		for _, producer := range log.Producers() {

@@ -19,6 +19,8 @@ type Config struct {
 	FlushMessages   int64
 	FlushMs         int64         // flush.ms: unflushed records are flushed after that time; 0 = off
 	FileDeleteDelay time.Duration // file.delete.delay.ms: how long a deleted log's folder stays
+	// RollByAppendTime measures SegmentMs by the broker's clock. A copy of sparse history would roll for every batch.
+	RollByAppendTime bool
 }
 
 // Kafka's defaults for settings whose zero would be an illegal value.

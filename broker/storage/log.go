@@ -40,6 +40,7 @@ type Log struct {
 	stableBound   atomic.Int64 // first offset of the oldest unstable transaction; noUnstable without
 	flushedOffset atomic.Int64
 	size          atomic.Int64
+	firstEpoch    atomic.Int32 // see firstepoch.go
 	cleaned       atomic.Pointer[[copies]Cleaned]
 
 	// flushing holds one token while a flush, a truncation or the removal of the log is under way: they exclude each

@@ -30,6 +30,7 @@ const (
 	lockFileName       = ".lock"
 
 	truncatedMarkerName = ".firn_truncated"
+	firstEpochName      = ".firn_first_epoch"
 
 	offsetDigits      = 20
 	maxFolderNameSize = 255 // of most file systems

@@ -55,7 +55,7 @@ func (l *Log) Predates(epoch kafka.LeaderEpoch) bool {
 		return false
 	}
 	last := l.EpochAt(l.EndOffset() - 1)
-	return last != kafka.NoLeaderEpoch && last < epoch
+	return last != kafka.NoLeaderEpoch && last < epoch && !l.mayHaveFirstEpoch(epoch)
 }
 
 func (m *Manager) deletionOf(id kafka.TopicIDPartition) Deletion {

@@ -29,3 +29,10 @@ func (l *Log) Producers() []ProducerInfo {
 	slices.SortFunc(infos, func(a, b ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return infos
 }
+
+// HasProducer reports whether a producer is remembered.
+func (l *Log) HasProducer(id int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.producers[id] != nil
+}

@@ -26,6 +26,9 @@ func (l *Log) shouldRoll(pending pendingRun, next noted, now int64) bool {
 	if active.state.Size == 0 {
 		first = pending.firstTimestamp
 	}
+	if l.config.RollByAppendTime {
+		first = -1
+	}
 	return size > l.config.SegmentBytes-next.size ||
 		waitedForRoll(first, active.state.FirstAppendedAt, next.maxTimestamp, now) >
 			l.config.SegmentMs-l.rollJitter(active.baseOffset) ||

@@ -66,8 +66,10 @@ func (f *future) complete() error {
 	if err := f.follow(extents, nil); err != nil {
 		return err
 	}
-	if err := f.copyFile(l.folder().file(epochFileName), f.folder.file(epochFileName)); err != nil {
-		return err
+	for _, name := range []string{epochFileName, firstEpochName} {
+		if err := f.copyFile(l.folder().file(name), f.folder.file(name)); err != nil {
+			return err
+		}
 	}
 	if err := f.sync(); err != nil {
 		return err

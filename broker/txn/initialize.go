@@ -11,6 +11,8 @@ type Initialize struct {
 	// UnusedID is a producer id that nobody has had, −1 if none is at hand. It is taken only if the decision writes it.
 	UnusedID int64
 	NowMs    int64
+	// Outdated says that the producer id may also be one of a link's source. A producer that begins gets a new one.
+	Outdated bool
 }
 
 // Initialize gives a new epoch. A transaction that is under way is aborted first, and its end waited for.
@@ -31,7 +33,8 @@ func (t Transaction) Initialize(event Initialize) Decision {
 	next := t
 	next.PreviousID = t.ID
 	switch {
-	case t.ID == NoProducer.ID || t.exhausted() && (event.Owner == NoProducer || event.Owner.Epoch == t.Epoch):
+	case t.ID == NoProducer.ID || t.exhausted() && (event.Owner == NoProducer || event.Owner.Epoch == t.Epoch),
+		event.Outdated && event.Owner == NoProducer:
 		if event.UnusedID < 0 {
 			return Decision{Err: errNeedsProducerID, Answer: NoProducer}
 		}

@@ -145,10 +145,11 @@ const (
 )
 
 // fate tells what becomes of a marker. A partition that is no more needs none. Neither does one that has a later epoch
-// of the producer, which no client gets before the transaction has ended there.
+// of the producer, which no client gets before the transaction has ended there. A partition that was linked after
+// it joined returns POLICY_VIOLATION, and discards what was written to it.
 func fate(err error) markerFate {
 	switch kafka.CodeOf(err) {
-	case kafka.None, kafka.UnknownTopicOrPartition, kafka.InvalidProducerEpoch:
+	case kafka.None, kafka.UnknownTopicOrPartition, kafka.InvalidProducerEpoch, kafka.PolicyViolation:
 		return markerDone
 	case kafka.TransactionCoordinatorFenced:
 		return markerFenced

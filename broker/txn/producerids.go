@@ -12,6 +12,8 @@ type BlockSource func(ctx context.Context) (first, end int64, err error)
 // of a block that were not handed out before a stop are lost, which costs nothing in 63 bits.
 type ProducerIDs struct {
 	source BlockSource
+	// Usable reports whether an id may still be handed out. It may be nil, and is set before the first Next.
+	Usable func(id int64) bool
 	// turn holds one token: whoever has it may use the fields below, also while it waits for a new block. It is a
 	// channel because waiting for it must end with a context.
 	turn chan struct{}
@@ -32,7 +34,7 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 		return 0, fmt.Errorf("wait for a producer id: %w", ctx.Err())
 	}
 	defer func() { <-p.turn }()
-	if p.next == p.end {
+	if p.next == p.end || p.outdated(p.next) {
 		first, end, err := p.source(ctx)
 		if err != nil {
 			return 0, fmt.Errorf("allocate a block of producer ids: %w", err)
@@ -43,3 +45,5 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	p.next++
 	return id, nil
 }
+
+func (p *ProducerIDs) outdated(id int64) bool { return p.Usable != nil && !p.Usable(id) }

@@ -24,6 +24,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 		outcome := await(ctx, c.serve(id, func(t Transaction) Decision {
 			return t.Initialize(Initialize{
 				TimeoutMs: timeoutMs, Owner: owner, UnusedID: unused, NowMs: c.nowMs(),
+				Outdated: c.options.ProducerIDs.outdated(t.ID),
 			})
 		}))
 		switch {

@@ -31,7 +31,15 @@ func (s *Service) Of(source kafka.UUID) *Service {
 // served returns the registry that clients get by default.
 func (s *Service) served() *Service { return s.Of(s.options.Metadata.Image().DefaultSchemas()) }
 
-func (s *Service) readOnlyError() error {
+// checkWritable rejects changes to schemas that belong to another cluster.
+func (s *Service) checkWritable() error {
+	if topic := s.topic(); topic != nil && topic.Linked() {
+		return registry.Errorf(registry.NotPermitted, "The registry is in read-only mode, because link %s copies its "+
+			"topic. Write to the source's registry, or run `firn link promote %[1]s %s`.", topic.Link.Name, topic.Name)
+	}
+	if s.source.IsZero() {
+		return nil
+	}
 	return registry.Errorf(registry.NotPermitted, "The registry is in read-only mode, because it serves the schemas of "+
 		"the attached cluster %s. Write to that cluster, or give this one a separate registry with `firn topic create %s "+
 		"-p 1 -c cleanup.policy=compact`.", s.source.Hex(), settings.RegistryTopic)

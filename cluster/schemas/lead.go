@@ -49,6 +49,9 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	decision registry.Decision, end int64, err error,
 ) {
 	end = journal.AwaitTarget()
+	if err := s.checkWritable(); err != nil {
+		return decision, end, err
+	}
 	hidden := journal.HiddenEnd() > 0 // before the log is read, in case an undo follows
 	if err := s.awaitCommit(ctx, journal, end); err != nil {
 		return decision, end, err
@@ -64,7 +67,8 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	if topic == nil || topic.ID != journal.ID().ID || at.topic != topic.ID || at.offset != end {
 		return decision, end, errOtherWriter
 	}
-	decision, err = at.state.Decide(change, settings.RegistryID(topic.Configs, settings.RegistryLastID))
+	lastID := lastAssignedID(topic, int64(at.state.Stats().HighestID))
+	decision, err = at.state.Decide(change, lastID)
 	if err != nil || len(decision.Records) == 0 {
 		return decision, end, err
 	}
@@ -75,7 +79,11 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 	if err := journal.CheckAppend(); err != nil { // a retry would waste an id
 		return decision, end, err
 	}
-	if err := s.claim(ctx, topic, int64(max(decision.Result.ID, at.state.Stats().HighestID))); err != nil {
+	highestID := int64(max(decision.Result.ID, at.state.Stats().HighestID))
+	if lastID > settings.RegistryID(topic.Configs, settings.RegistryLastID) { // also if this change assigns no id
+		highestID = max(highestID, lastID)
+	}
+	if err := s.claim(ctx, topic, highestID); err != nil {
 		return decision, end, err
 	}
 	if journal.AwaitTarget() != end {

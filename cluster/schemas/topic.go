@@ -68,6 +68,16 @@ func (s *Service) missingSettings(img *image.Image, current map[string]string) m
 	return missing
 }
 
+// lastAssignedID returns the id above which new ones start. A promotion that did not wait for the source may have lost
+// schemas that copied records use, so it skips as many ids as a restore.
+func lastAssignedID(topic *image.Topic, highestInLog int64) int64 {
+	last := settings.RegistryID(topic.Configs, settings.RegistryLastID)
+	if topic.Link != nil && topic.Link.Forced && !settings.IsRegistryManaged(topic.Configs) {
+		return max(last, highestInLog+settings.RegistryIDGap)
+	}
+	return last
+}
+
 // claim takes over the topic, and records the highest id in the metadata. If a restore from the latest known checkpoint
 // would not skip that id, it waits for a new checkpoint.
 func (s *Service) claim(ctx context.Context, topic *image.Topic, highestID int64) error {

@@ -35,8 +35,8 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return nil
 			}
 		}
-		if !s.source.IsZero() {
-			return s.readOnlyError()
+		if err := s.checkWritable(); err != nil {
+			return err
 		}
 		result, err = s.forward(ctx, change)
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/group"
 	"github.com/firnlog/firn/cmd/firn/importer"
+	"github.com/firnlog/firn/cmd/firn/link"
 	"github.com/firnlog/firn/cmd/firn/logfiles"
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
@@ -67,6 +68,7 @@ func rootCommand() *cobra.Command {
 		cluster.Command(node.RecoverCommand()),
 		broker.Command(),
 		reassign.Command(),
+		link.Command(),
 		undo.Command(),
 		erase.Command(),
 		tier.Command(node.TierCopyCommand()),

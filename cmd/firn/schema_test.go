@@ -12,8 +12,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/internal/clientconfig"
 )
 
 func writeSchemas() {

@@ -116,6 +116,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 		"export plan": "x --to out", "import": "x rows.csv",
 		"cluster add-voter": "2@127.0.0.1:9093", "cluster remove-voter": "2",
 		"schema get": "s", "schema add": "s -", "schema check": "s -",
+		"link check": "x", "link create": "x --from " + s.plain, "link users": "x --dump dump",
 		"broker drain": "2", "broker unregister": "2",
 		"acl add": "u --producer --topic x", "acl remove": "u --all", "acl check": "u --producer --topic x",
 		"quota set": "--user u producer_byte_rate=1", "quota delete": "--user u", "produce": "x", "consume": "x",
@@ -124,6 +125,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 	expect(t, 0, "bench produce completed -n 10 --warm-up 0s") // a warm-up would write more on a faster machine
 	writeFile("plan.json", firn(t, "", "export", "plan", "completed", "--to", "planned").out)
 	writeFile("rows.csv", "a,b", "1,2")
+	writeFile("dump", `| offset: 0 payload: {"type":"USER_SCRAM_CREDENTIAL_RECORD"}`)
 	wrong := s.properties("wrong", "sasl.password=wrong")
 	leaves(rootCommand(), func(cmd *cobra.Command) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "firn ")

@@ -180,6 +180,9 @@ func (b *bench) burdened(live side, work heavy, echo *assistant) side {
 	}
 	with.run = func(ctx context.Context, bytes int64) (int64, report.Values, error) {
 		helpers := slices.DeleteFunc(slices.Clone(b.beside), func(pid int) bool { return pid == echo.cmd.Process.Pid })
+		if linked, ok := b.brokers[firnLinked]; ok {
+			helpers = append(helpers, linked.PID)
+		}
 		first, err := readHeavy(ctx, work, helpers)
 		if err != nil {
 			return 0, nil, err

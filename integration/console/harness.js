@@ -83,6 +83,7 @@ export async function serve(settings = [], flags = []) {
   const begin = (line) => start(binary, [...line.split(" "), "-b", kafka]);
   return {
     url,
+    kafka,
     /** begin starts a command of firn against it. */
     begin,
     /** firn runs one to its end, which must be good, and gives its output. */

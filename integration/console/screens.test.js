@@ -56,6 +56,7 @@ const screens = {
   history: ["#/history", "Data location"],
   "topic-history": ["#/history/orders", "Savings from a shorter retention"],
   restore: ["#/restore", "Checkpoints in the bucket"],
+  links: ["#/links", "No links."],
   users: ["#/access", "There are no users."],
   acls: ["#/access/acls", "ACLs are not enforced"],
   check: ["#/access/check", "Resource name"],

@@ -14,6 +14,7 @@ type Firn struct {
 	Binary   string
 	Dir      string // for its data and its log; it exists
 	CPU      int    // the only processor that it may use, or AnyCPU
+	Idle     bool   // it has the lowest priority
 	Member   Member
 	Settings []string
 	Env      []string
@@ -30,7 +31,7 @@ func (f Firn) Start(ctx context.Context) (*Broker, error) {
 		args = append(args, "--set", setting)
 	}
 	args = slices.Concat(f.Member.prefix, args)
-	b, err := command{name: "firn", dir: f.Dir, cpu: f.CPU, args: args, env: f.Env}.start()
+	b, err := command{name: "firn", dir: f.Dir, cpu: f.CPU, idle: f.Idle, args: args, env: f.Env}.start()
 	if err != nil {
 		return nil, err
 	}

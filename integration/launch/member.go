@@ -47,6 +47,9 @@ func AloneWith(ctx context.Context, listener string) (Member, string, error) {
 	return m, address, nil
 }
 
+// Address returns HOST:PORT of the listener for clients.
+func (m Member) Address() string { return m.address }
+
 func (m Member) isAlone() bool { return m.id == 0 }
 
 // settings are the same for firn and Kafka.

@@ -20,42 +20,42 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8", "a9")
 		w.source.create("deleted", 1)
-		w.source.write("deleted", 0, "a")
+		w.source.Write("deleted", 0, "a")
 		settle()
-		source := w.source.image().ClusterID.Hex()
+		source := w.source.Image().ClusterID.Hex()
 		eager := []string{
 			"firn.object.store=" + sourceURL, "log.retention.ms=1000", "log.cleanup.policy=compact,delete",
 			"log.cleaner.backoff.ms=1000", "firn.tier.merge.bytes=1048576", "firn.tier.undo.ms=0", "firn.tier.gc.grace.ms=0",
 		}
 		r := w.newHost("replica", w.bucket, eager...).start()
-		_, err := r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-		w.must(err)
-		w.source.deleteTopic("deleted")
+		_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Must(err)
+		w.source.DeleteTopic("deleted")
 		settle()
-		w.source.stop()
-		objects, records := w.keys(source), r.read("orders")
-		r.commit("group", "orders", 0, 7)
-		w.must(r.alter("orders", "firn.export.interval.ms", "60000"))
+		w.source.Stop()
+		objects, records := w.keys(source), r.Read("orders")
+		r.Commit("group", "orders", 0, 7)
+		w.Must(r.Alter("orders", "firn.export.interval.ms", "60000"))
 		time.Sleep(5 * time.Minute)
-		w.equal("records", r.read("orders"), records)
+		w.Equal("records", r.Read("orders"), records)
 
-		id := r.image().ClusterID
-		r.stop()
-		saved, err := checkpoint.Read(w.ctx(), w.bucket, id)
-		w.must(err)
-		w.equal("topics in the replica's checkpoint", len(saved.Topics)+len(saved.Deleted), 0)
+		id := r.Image().ClusterID
+		r.Stop()
+		saved, err := checkpoint.Read(w.Ctx(), w.bucket, id)
+		w.Must(err)
+		w.Equal("topics in the replica's checkpoint", len(saved.Topics)+len(saved.Deleted), 0)
 		r = w.newHost("restored", w.bucket, eager...).restore(id)
 		settle()
-		w.equal("the group's records after a restore", r.read("orders", kgo.ConsumerGroup("group")), "7:a8 8:a9")
-		topic, _ := r.image().Heading("orders")
-		w.equal("own setting", topic.Configs["firn.export.interval.ms"], 60000)
+		w.Equal("the group's records after a restore", r.Read("orders", kgo.ConsumerGroup("group")), "7:a8 8:a9")
+		topic, _ := r.Image().Heading("orders")
+		w.Equal("own setting", topic.Configs["firn.export.interval.ms"], 60000)
 
-		w.must(r.attachments().Detach(w.ctx(), source))
-		markers, err := node.Inspect(r.node).DeletedTopics()
-		w.must(err)
+		w.Must(r.attachments().Detach(w.Ctx(), source))
+		markers, err := node.Inspect(r.Node).DeletedTopics()
+		w.Must(err)
 		time.Sleep(5 * time.Minute)
-		w.equal("topics and markers after the detach", len(r.topics())+len(markers), 0)
-		w.equal("the source's objects", w.keys(source), objects)
+		w.Equal("topics and markers after the detach", len(r.Topics())+len(markers), 0)
+		w.Equal("the source's objects", w.keys(source), objects)
 	})
 }
 
@@ -66,37 +66,37 @@ func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 		}
 		w.source.create("orders.local", 1, "remote.storage.enable=false")
 		w.orders("a")
-		r, schemas := w.replica("firn.attach="), "_schemas."+w.source.image().ClusterID.Hex()
-		status, err := r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL, Topics: "orders.*", Prefix: "old."})
-		w.must(err)
-		w.equal("topics", r.topics(), []string{schemas, "old.orders"})
-		w.equal("skipped", status.Skipped, "[{orders.local it does not use tiered storage at the source false}]")
-		w.equal("records", r.read("old.orders"), "0:a")
-		_, err = r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL, Topics: "re.*", Prefix: "old."})
-		w.must(err)
-		w.equal("topics of another pattern", r.topics(), []string{schemas, "old.reorders"})
+		r, schemas := w.replica("firn.attach="), "_schemas."+w.source.Image().ClusterID.Hex()
+		status, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL, Topics: "orders.*", Prefix: "old."})
+		w.Must(err)
+		w.Equal("topics", r.Topics(), []string{schemas, "old.orders"})
+		w.Equal("skipped", status.Skipped, "[{orders.local it does not use tiered storage at the source false}]")
+		w.Equal("records", r.Read("old.orders"), "0:a")
+		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL, Topics: "re.*", Prefix: "old."})
+		w.Must(err)
+		w.Equal("topics of another pattern", r.Topics(), []string{schemas, "old.reorders"})
 
 		for text, request := range map[string]attach.Request{
 			"detach it first": {Prefix: "new."}, "regular expression": {Topics: "("}, "ASCII letters": {Prefix: "a/"},
 			"not a cluster id": {Cluster: "prod"}, "more than the limit": {URL: strings.Repeat("a", 5000)},
 		} {
-			_, err = r.attachments().Attach(w.ctx(), request)
-			w.rejected(err, kafka.InvalidRequest, text)
+			_, err = r.attachments().Attach(w.Ctx(), request)
+			w.Rejected(err, kafka.InvalidRequest, text)
 		}
-		w.must(r.attachments().Detach(w.ctx(), status.Cluster))
-		w.rejected(r.attachments().Detach(w.ctx(), status.Cluster), kafka.InvalidRequest, "not attached")
-		_, err = r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-		w.must(err)
-		w.equal("records after a second attachment", r.read("orders"), "0:a")
+		w.Must(r.attachments().Detach(w.Ctx(), status.Cluster))
+		w.Rejected(r.attachments().Detach(w.Ctx(), status.Cluster), kafka.InvalidRequest, "not attached")
+		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Must(err)
+		w.Equal("records after a second attachment", r.Read("orders"), "0:a")
 
-		_, err = w.source.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-		w.rejected(err, kafka.InvalidRequest, "cannot attach itself")
-		_, err = w.replica("firn.initial.version=5").attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-		w.rejected(err, kafka.UnsupportedVersion, "firn.version=6")
+		_, err = w.source.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Rejected(err, kafka.InvalidRequest, "cannot attach itself")
+		_, err = w.replica("firn.initial.version=5").attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Rejected(err, kafka.UnsupportedVersion, "firn.version=6")
 		w.newSource("second", w.bucket).start()
 		settle()
-		_, err = r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-		w.rejected(err, kafka.InvalidRequest, "--cluster")
+		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Rejected(err, kafka.InvalidRequest, "--cluster")
 	})
 }
 
@@ -107,16 +107,16 @@ func TestAtStartupAnUnreachableStoreIsRetriedAndAWrongOneFails(t *testing.T) {
 		r := w.replica()
 		w.seen.SetRules()
 		settle()
-		w.equal("records", r.read("orders"), "0:a")
+		w.Equal("records", r.Read("orders"), "0:a")
 
 		for url, text := range map[string]string{
 			"file:///missing": "missing", "bucket": "not an object store URL", "mem://user:secret@bucket": "credentials",
 		} {
-			config, dependencies := w.newHost("wrong", objectstore.NewMemory(), "firn.attach="+url).setup()
+			config, dependencies := w.newHost("wrong", objectstore.NewMemory(), "firn.attach="+url).Setup()
 			dependencies.Sources = nil
-			started, err := firn.Start(w.ctx(), config, dependencies)
+			started, err := firn.Start(w.Ctx(), config, dependencies)
 			if err == nil {
-				w.must(started.Stop(w.ctx()))
+				w.Must(started.Stop(w.Ctx()))
 			}
 			if err == nil || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "secret") {
 				t.Errorf("%s: got %v, want an error with %q", url, err, text)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -17,33 +18,33 @@ import (
 func TestWritesAreRejectedAtOnceWithTheSourcesName(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a")
-		r, source := w.replica(), w.source.image().ClusterID.Hex()
-		admin, begun := r.admin(), time.Now()
-		w.rejected(w.send(r.client(), "orders", 0, "x"), kerr.InvalidTopicException, "")
-		w.rejected(r.alter("orders", "retention.ms", "1"), kerr.PolicyViolation, source)
-		deleted, _ := admin.DeleteTopic(w.ctx(), "orders")
-		w.rejected(fmt.Errorf("%s: %w", deleted.ErrMessage, deleted.Err), kerr.PolicyViolation, source)
-		added, _ := admin.CreatePartitions(w.ctx(), 1, "orders")
-		w.rejected(fmt.Errorf("%s: %w", added["orders"].ErrMessage, added.Error()), kerr.PolicyViolation, source)
-		validated, _ := admin.ValidateCreatePartitions(w.ctx(), 1, "orders")
-		w.rejected(validated.Error(), kerr.PolicyViolation, "")
-		cut, _ := admin.DeleteRecords(w.ctx(), at("orders", 0, 1))
-		w.rejected(cut.Error(), kerr.PolicyViolation, "")
-		w.equal("a client has retried", time.Since(begun) > time.Second, false)
+		r, source := w.replica(), w.source.Image().ClusterID.Hex()
+		admin, begun := r.Admin(), time.Now()
+		w.Rejected(w.Send(r.Client(), "orders", 0, "x"), kerr.InvalidTopicException, "")
+		w.Rejected(r.Alter("orders", "retention.ms", "1"), kerr.PolicyViolation, source)
+		deleted, _ := admin.DeleteTopic(w.Ctx(), "orders")
+		w.Rejected(fmt.Errorf("%s: %w", deleted.ErrMessage, deleted.Err), kerr.PolicyViolation, source)
+		added, _ := admin.CreatePartitions(w.Ctx(), 1, "orders")
+		w.Rejected(fmt.Errorf("%s: %w", added["orders"].ErrMessage, added.Error()), kerr.PolicyViolation, source)
+		validated, _ := admin.ValidateCreatePartitions(w.Ctx(), 1, "orders")
+		w.Rejected(validated.Error(), kerr.PolicyViolation, "")
+		cut, _ := admin.DeleteRecords(w.Ctx(), testbed.At("orders", 0, 1))
+		w.Rejected(cut.Error(), kerr.PolicyViolation, "")
+		w.Equal("a client has retried", time.Since(begun) > time.Second, false)
 
 		r.create("results", 1)
-		producer := r.client(kgo.TransactionalID("job"))
-		w.must(producer.BeginTransaction(), w.send(producer, "results", 0, "aborted"))
-		w.rejected(w.send(producer, "orders", 0, "x"), kerr.InvalidTopicException, "")
-		w.must(producer.EndTransaction(w.ctx(), kgo.TryAbort))
-		w.must(producer.BeginTransaction(), w.send(producer, "results", 0, "kept"), producer.EndTransaction(w.ctx(), kgo.TryCommit))
-		w.equal("own records", r.read("results", kgo.FetchIsolationLevel(kgo.ReadCommitted())), "2:kept")
+		producer := r.Client(kgo.TransactionalID("job"))
+		w.Must(producer.BeginTransaction(), w.Send(producer, "results", 0, "aborted"))
+		w.Rejected(w.Send(producer, "orders", 0, "x"), kerr.InvalidTopicException, "")
+		w.Must(producer.EndTransaction(w.Ctx(), kgo.TryAbort))
+		w.Must(producer.BeginTransaction(), w.Send(producer, "results", 0, "kept"), producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+		w.Equal("own records", r.Read("results", kgo.FetchIsolationLevel(kgo.ReadCommitted())), "2:kept")
 
-		w.must(r.alter("orders", "firn.export.interval.ms", "60000"), w.source.alter("orders", "retention.ms", "-1"))
+		w.Must(r.Alter("orders", "firn.export.interval.ms", "60000"), w.source.Alter("orders", "retention.ms", "-1"))
 		settle()
-		topic, _ := r.image().Heading("orders")
-		w.equal("settings", topic.Configs, "map[firn.export.interval.ms:60000 remote.storage.enable:true retention.ms:-1]")
-		w.equal("records", r.read("orders"), "0:a")
+		topic, _ := r.Image().Heading("orders")
+		w.Equal("settings", topic.Configs, "map[firn.export.interval.ms:60000 remote.storage.enable:true retention.ms:-1]")
+		w.Equal("records", r.Read("orders"), "0:a")
 	})
 }
 
@@ -51,14 +52,14 @@ func TestBrokersShareThePartitionsAndElectionsEndNoEpoch(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("orders", 6)
 		w.upload("a b")
-		w.source.newEpoch()
+		w.source.NewEpoch()
 		w.upload("c")
 		first := w.member(1).start()
-		consumer := first.client(kgo.ConsumeTopics("orders"))
-		w.equal("records", w.poll(consumer), "0:a 1:b 2:c")
+		consumer := first.Client(kgo.ConsumeTopics("orders"))
+		w.Equal("records", w.Poll(consumer), "0:a 1:b 2:c")
 		leaders := func() map[kafka.BrokerID]int {
 			count := map[kafka.BrokerID]int{}
-			topic, _ := first.image().Topic("orders")
+			topic, _ := first.Image().Topic("orders")
 			for _, p := range topic.Partitions {
 				count[p.Leader]++
 			}
@@ -67,33 +68,33 @@ func TestBrokersShareThePartitionsAndElectionsEndNoEpoch(t *testing.T) {
 		w.seen.SetRules(refuse("")) // so nothing can be copied
 		second, third := w.member(2).start(), w.member(3).start()
 		settle()
-		w.equal("leaders", leaders(), "map[1:2 2:2 3:2]")
+		w.Equal("leaders", leaders(), "map[1:2 2:2 3:2]")
 		w.seen.SetRules()
 		w.upload("d")
-		w.equal("records from another broker", w.poll(consumer), "3:d")
+		w.Equal("records from another broker", w.Poll(consumer), "3:d")
 
-		w.network.Kill(second.name)
+		w.Network.Kill(second.Name)
 		w.upload("e", "f")
-		w.equal("leaders after a crash", leaders(), "map[1:3 3:3]")
-		w.equal("records after a crash", w.poll(consumer), "4:e 5:f")
-		w.equal("the replica has had more elections", first.partition().Epoch > w.source.partition().Epoch, true)
+		w.Equal("leaders after a crash", leaders(), "map[1:3 3:3]")
+		w.Equal("records after a crash", w.Poll(consumer), "4:e 5:f")
+		w.Equal("the replica has had more elections", first.partition().Epoch > w.source.partition().Epoch, true)
 		for epoch, end := range []int{2, 6, 6} {
-			ends, err := first.admin().OffsetForLeaderEpoch(w.ctx(), kadm.OffsetForLeaderEpochRequest{"orders": {0: int32(epoch)}})
-			w.must(err)
-			w.equal(fmt.Sprint("end of epoch ", epoch), ends["orders"][0].EndOffset, end)
+			ends, err := first.Admin().OffsetForLeaderEpoch(w.Ctx(), kadm.OffsetForLeaderEpochRequest{"orders": {0: int32(epoch)}})
+			w.Must(err)
+			w.Equal(fmt.Sprint("end of epoch ", epoch), ends["orders"][0].EndOffset, end)
 		}
 
-		moved, err := first.admin().AlterPartitionAssignments(w.ctx(), kadm.AlterPartitionAssignmentsReq{
+		moved, err := first.Admin().AlterPartitionAssignments(w.Ctx(), kadm.AlterPartitionAssignmentsReq{
 			"orders": {0: {3}, 1: {3}, 2: {3}, 3: {3}, 4: {3}, 5: {3}},
 		})
-		w.must(err, moved.Error())
+		w.Must(err, moved.Error())
 		w.upload("g")
-		w.equal("leaders after a reassignment", leaders(), "map[3:6]")
-		moved, _ = first.admin().AlterPartitionAssignments(w.ctx(), kadm.AlterPartitionAssignmentsReq{"orders": {0: {1, 3}}})
-		w.rejected(moved.Error(), kerr.InvalidReplicaAssignment, "")
-		third.stop()
+		w.Equal("leaders after a reassignment", leaders(), "map[3:6]")
+		moved, _ = first.Admin().AlterPartitionAssignments(w.Ctx(), kadm.AlterPartitionAssignmentsReq{"orders": {0: {1, 3}}})
+		w.Rejected(moved.Error(), kerr.InvalidReplicaAssignment, "")
+		third.Stop()
 		time.Sleep(time.Second)
-		w.equal("leaders after a shutdown", leaders(), "map[1:6]")
+		w.Equal("leaders after a shutdown", leaders(), "map[1:6]")
 	})
 }
 
@@ -101,16 +102,16 @@ func TestAFetchBeyondTheEndWaits(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a")
 		r := w.replica()
-		r.commit("group", "orders", 0, 3)
-		consumer := r.client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("group"))
-		w.equal("records", w.poll(consumer), "")
+		r.Commit("group", "orders", 0, 3)
+		consumer := r.Client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("group"))
+		w.Equal("records", w.Poll(consumer), "")
 		begun := time.Now()
-		w.equal("error code", r.fetch("orders", 3, time.Second).ErrorCode, 0)
-		w.equal("it has waited", time.Since(begun) >= time.Second, true)
-		w.source.write("orders", 0, "b c d")
-		w.equal("high watermark", r.fetch("orders", 3, 30*time.Second).HighWatermark, 4)
-		w.equal("it has ended with the upload", time.Since(begun) < 10*time.Second, true)
-		w.equal("records after the upload", w.poll(consumer), "3:d")
+		w.Equal("error code", r.Fetch("orders", 3, time.Second).ErrorCode, 0)
+		w.Equal("it has waited", time.Since(begun) >= time.Second, true)
+		w.source.Write("orders", 0, "b c d")
+		w.Equal("high watermark", r.Fetch("orders", 3, 30*time.Second).HighWatermark, 4)
+		w.Equal("it has ended with the upload", time.Since(begun) < 10*time.Second, true)
+		w.Equal("records after the upload", w.Poll(consumer), "3:d")
 	})
 }
 
@@ -118,49 +119,49 @@ func TestTransactionsAppearPartitionByPartitionAndNeverAborted(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("orders", 2)
 		settle()
-		topic, _ := w.source.image().Heading("orders")
-		w.source.own.SetRules(refuse(segment.Prefix(w.source.image().ClusterID, kafka.TopicIDPartition{ID: topic.ID, Partition: 1})))
-		consumer := w.replica().client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		producer := w.source.client(kgo.TransactionalID("job"))
+		topic, _ := w.source.Image().Heading("orders")
+		w.source.Bucket.SetRules(refuse(segment.Prefix(w.source.Image().ClusterID, kafka.TopicIDPartition{ID: topic.ID, Partition: 1})))
+		consumer := w.replica().Client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		producer := w.source.Client(kgo.TransactionalID("job"))
 		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-			w.must(producer.BeginTransaction(), w.send(producer, "orders", 0, "first"), w.send(producer, "orders", 1, "second"))
+			w.Must(producer.BeginTransaction(), w.Send(producer, "orders", 0, "first"), w.Send(producer, "orders", 1, "second"))
 			settle()
-			w.equal("open or aborted records", w.poll(consumer), "")
-			w.must(producer.EndTransaction(w.ctx(), end))
+			w.Equal("open or aborted records", w.Poll(consumer), "")
+			w.Must(producer.EndTransaction(w.Ctx(), end))
 		}
 		settle()
-		w.equal("records of the uploaded partition", w.poll(consumer), "2:first")
-		w.source.own.SetRules()
+		w.Equal("records of the uploaded partition", w.Poll(consumer), "2:first")
+		w.source.Bucket.SetRules()
 		time.Sleep(2 * time.Minute)
-		w.equal("records of the other one", w.poll(consumer), "2:second")
+		w.Equal("records of the other one", w.Poll(consumer), "2:second")
 	})
 }
 
 func TestAGroupBeginsAtTheSourcesCommitAndIsThenTheReplicas(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("orders", 2)
-		w.source.write("orders", 1, "x y")
+		w.source.Write("orders", 1, "x y")
 		commitAll := func(first, second int64) {
 			for _, group := range []string{"joins", "commits", "watched"} {
-				w.source.commit(group, "orders", 0, first)
-				w.source.commit(group, "orders", 1, second)
+				w.source.Commit(group, "orders", 0, first)
+				w.source.Commit(group, "orders", 1, second)
 			}
 		}
 		commitAll(1, 50)
 		w.upload("a b c")
 		r := w.replica()
-		w.equal("offsets, at most the end", r.committed("watched"), "[orders-0@1 orders-1@2]")
-		w.equal("records", r.read("orders", kgo.ConsumerGroup("joins"), kgo.DisableAutoCommit()), "1:b 2:c")
-		r.commit("commits", "orders", 0, 0)
+		w.Equal("offsets, at most the end", r.Committed("watched"), "[orders-0@1 orders-1@2]")
+		w.Equal("records", r.Read("orders", kgo.ConsumerGroup("joins"), kgo.DisableAutoCommit()), "1:b 2:c")
+		r.Commit("commits", "orders", 0, 0)
 		commitAll(3, 1)
 		settle()
-		w.equal("a group that was only described", r.committed("watched"), "[orders-0@3 orders-1@1]")
-		w.equal("a group that had a member", r.committed("joins"), "[orders-0@1 orders-1@2]")
-		w.equal("a group that has committed", r.committed("commits"), "[orders-0@0 orders-1@2]")
-		_, err := w.source.admin().DeleteGroup(w.ctx(), "watched")
-		w.must(err)
+		w.Equal("a group that was only described", r.Committed("watched"), "[orders-0@3 orders-1@1]")
+		w.Equal("a group that had a member", r.Committed("joins"), "[orders-0@1 orders-1@2]")
+		w.Equal("a group that has committed", r.Committed("commits"), "[orders-0@0 orders-1@2]")
+		_, err := w.source.Admin().DeleteGroup(w.Ctx(), "watched")
+		w.Must(err)
 		settle()
-		w.equal("a group that the source has deleted", r.committed("watched"), "[]")
+		w.Equal("a group that the source has deleted", r.Committed("watched"), "[]")
 	})
 }
 
@@ -168,16 +169,16 @@ func TestTheOnlyBrokerReturnsWithAnEmptyDisk(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a")
 		controller := w.member(1)
-		controller.settings = append(controller.settings, "process.roles=controller", "listeners=CONTROLLER://r1:9093")
+		controller.Settings = append(controller.Settings, "process.roles=controller", "listeners=CONTROLLER://r1:9093")
 		controller.start()
 		broker := w.member(2).start()
 		settle()
-		w.equal("records", broker.read("orders"), "0:a")
-		broker.stop()
-		broker.disks = machine.NewDisks()
+		w.Equal("records", broker.Read("orders"), "0:a")
+		broker.Stop()
+		broker.Disks = machine.NewDisks()
 		broker.start()
 		settle()
-		w.equal("leader", broker.partition().Leader, 2)
-		w.equal("records afterwards", broker.read("orders"), "0:a")
+		w.Equal("leader", broker.partition().Leader, 2)
+		w.Equal("records afterwards", broker.Read("orders"), "0:a")
 	})
 }

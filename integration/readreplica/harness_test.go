@@ -1,22 +1,16 @@
 package readreplica
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
-	"math/rand/v2"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/attach"
@@ -25,42 +19,29 @@ import (
 
 // world has a source, read replicas and one bucket, on a network in memory.
 type world struct {
-	*testing.T
-	network *network.Memory
-	bucket  *objectstore.Memory
-	hosts   []*host
-	source  *host
+	*testbed.World
+	bucket *objectstore.Memory
+	source *host
 	// seen is the bucket of the source as replicas see it. It would accept writes, which fail the test.
 	seen     *objectstore.Faulty
 	requests atomic.Int64
 }
 
 type host struct {
-	*world
-	name     string
-	settings []string
-	disks    *machine.Disks
-	own      *objectstore.Faulty // its object store
-	node     *firn.Node
+	*testbed.Host
+	world *world
 }
 
 const sourceURL = "s3://source"
 
 func run(t *testing.T, body func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, network: network.NewMemory(), bucket: objectstore.NewMemory()}
+		w := &world{World: testbed.NewWorld(t), bucket: objectstore.NewMemory()}
 		w.seen = objectstore.NewFaulty(w.bucket, func(call objectstore.Call, _ objectstore.Fault) {
 			w.requests.Add(1)
 			if op := call.Operation; op != objectstore.OpGet && op != objectstore.OpList && op != objectstore.OpStat {
 				t.Errorf("a replica has sent its source's store the request %v", call)
 			}
-		})
-		t.Cleanup(func() {
-			var stopping sync.WaitGroup
-			for _, h := range w.hosts {
-				stopping.Go(h.stop)
-			}
-			stopping.Wait()
 		})
 		w.source = w.newSource("source", w.bucket).start()
 		body(w)
@@ -72,19 +53,15 @@ func (w *world) newSource(name string, bucket objectstore.Bucket) *host {
 }
 
 func (w *world) newHost(name string, own objectstore.Bucket, settings ...string) *host {
-	h := &host{world: w, name: name, settings: settings, disks: machine.NewDisks(), own: objectstore.NewFaulty(own, nil)}
-	w.network.Delay(name, "client", time.Millisecond)
-	for _, other := range w.hosts {
-		w.network.Delay(name, other.name, time.Millisecond)
-	}
-	w.hosts = append(w.hosts, h)
+	h := &host{w.NewHost(name, own, settings...), w}
+	h.Equip = func(d *firn.Dependencies) { d.Sources = func(string) objectstore.Bucket { return w.seen } }
 	return h
 }
 
 // replica starts a single node that attaches the source at startup.
 func (w *world) replica(settings ...string) *host {
 	settings = append([]string{"firn.attach=" + sourceURL}, settings...)
-	return w.newHost(fmt.Sprint("replica", len(w.hosts)), objectstore.NewMemory(), settings...).start()
+	return w.newHost(fmt.Sprint("replica", len(w.Hosts)), objectstore.NewMemory(), settings...).start()
 }
 
 // member returns a node of a replica cluster whose only voter is node 1.
@@ -94,97 +71,58 @@ func (w *world) member(id int) *host {
 		"controller.listener.names=CONTROLLER", "process.roles=broker", "firn.attach="+sourceURL,
 		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT")
 	if id == 1 {
-		h.settings = append(h.settings, "process.roles=broker,controller", "listeners=PLAINTEXT://r1:9092,CONTROLLER://r1:9093")
+		h.Settings = append(h.Settings, "process.roles=broker,controller", "listeners=PLAINTEXT://r1:9092,CONTROLLER://r1:9093")
 	}
 	return h
 }
 
-func (h *host) setup() (firn.Config, firn.Dependencies) {
-	config, err := firn.LoadConfig(firn.Sources{Set: append([]string{
-		"listeners=PLAINTEXT://" + h.name + ":9092", "firn.http.listener=" + h.name + ":9644", "firn.http.write=true",
-		"firn.data.dir=" + machine.DataDir, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1", "group.initial.rebalance.delay.ms=0", "firn.attach.poll.ms=1000",
-		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000", "firn.tier.gc.grace.ms=30000",
-		"firn.tier.checkpoint.interval.ms=1000", "firn.tier.merge.bytes=0",
-	}, h.settings...)})
-	h.must(err)
-	return config, firn.Dependencies{
-		Logger: slog.New(slog.NewTextHandler(h.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("host", h.name),
-		FS:     h.disks.Files, PebbleFS: h.disks.Metadata(), Network: h.network.Host(h.name), Bucket: h.own,
-		Sources: func(string) objectstore.Bucket { return h.seen },
-	}
-}
-
 func (h *host) start() *host {
 	h.Helper()
-	config, dependencies := h.setup()
-	var err error
-	h.node, err = firn.Start(h.ctx(), config, dependencies)
-	h.must(err)
+	h.Start()
 	return h
 }
 
 func (h *host) restore(cluster kafka.UUID) *host {
 	h.Helper()
-	config, dependencies := h.setup()
-	report, err := firn.Restore(h.ctx(), config, dependencies, firn.RestoreOptions{Cluster: cluster})
-	h.must(err)
-	h.equal("groups that were not restored", len(report.NotCommitted), 0)
-	return h.start()
+	h.Restore(cluster)
+	return h
 }
 
-func (h *host) stop() {
-	if h.node != nil {
-		_ = h.node.Stop(context.Background()) // it may have lost its controller
-		h.node = nil
-	}
-}
-
-// newEpoch restarts a single node without a clean shutdown.
-func (h *host) newEpoch() {
-	left := h.disks.Clone(machine.LoseNothing, rand.New(rand.NewPCG(1, 2)))
-	h.stop()
-	h.disks = left
-	h.start()
-}
-
-func (h *host) image() *image.Image        { return node.Inspect(h.node).Image() }
-func (h *host) attachments() attach.Client { return node.Inspect(h.node).Attachments() }
+func (h *host) attachments() attach.Client { return node.Inspect(h.Node).Attachments() }
 
 func (h *host) status() attach.Status {
 	h.Helper()
-	all, err := h.attachments().Status(h.ctx())
-	h.must(err)
-	h.equal("attachments", len(all), 1)
+	all, err := h.attachments().Status(h.Ctx())
+	h.Must(err)
+	h.Equal("attachments", len(all), 1)
 	return all[0]
 }
 
-func (w *world) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	w.Cleanup(cancel)
-	return ctx
+// create creates a topic. Only firn.remote.roll.ms makes its records reach the bucket within a test.
+func (h *host) create(topic string, partitions int32, settings ...string) {
+	h.Helper()
+	tiered := fmt.Sprint("remote.storage.enable=", h == h.world.source)
+	h.Create(topic, partitions, append([]string{"firn.remote.roll.ms=1000", tiered}, settings...)...)
 }
 
-func (w *world) must(errs ...error) {
+// orders creates a topic at the source and uploads a segment for each text.
+func (w *world) orders(segments ...string) {
 	w.Helper()
-	if err := errors.Join(errs...); err != nil {
-		w.Fatal(err)
+	w.source.create("orders", 1)
+	w.upload(segments...)
+}
+
+func (w *world) upload(segments ...string) {
+	w.Helper()
+	for _, words := range segments {
+		w.source.Write("orders", 0, words)
+		settle()
 	}
 }
 
-// equal compares the printed forms of two values.
-func (w *world) equal(what string, got, want any) {
-	w.Helper()
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		w.Fatalf("%s: got %v, want %v", what, got, want)
-	}
-}
-
-func (w *world) rejected(err, code error, text string) {
-	w.Helper()
-	if !errors.Is(err, code) || !strings.Contains(err.Error(), text) {
-		w.Errorf("got %v, want %v with %q", err, code, text)
-	}
+func (h *host) partition() *image.Partition {
+	p, _ := h.Image().Partition(kafka.TopicPartition{Topic: "orders"})
+	return p
 }
 
 // settle lets records reach the bucket, a checkpoint and the replicas.
@@ -192,7 +130,7 @@ func settle() { time.Sleep(7 * time.Second) }
 
 // keys lists the objects whose keys contain a text.
 func (w *world) keys(part string) (keys []string) {
-	w.must(w.bucket.List(w.ctx(), "", "", func(object objectstore.ObjectInfo) error {
+	w.Must(w.bucket.List(w.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
 		if strings.Contains(object.Key, part) {
 			keys = append(keys, object.Key)
 		}
@@ -202,10 +140,10 @@ func (w *world) keys(part string) (keys []string) {
 }
 
 func (w *world) get(key string) []byte {
-	object, err := w.bucket.Stat(w.ctx(), key)
+	object, err := w.bucket.Stat(w.Ctx(), key)
 	data := make([]byte, object.Size)
-	_, getErr := w.bucket.Get(w.ctx(), key, 0, data)
-	w.must(err, getErr)
+	_, getErr := w.bucket.Get(w.Ctx(), key, 0, data)
+	w.Must(err, getErr)
 	return data
 }
 
@@ -215,11 +153,11 @@ func (w *world) withhold(keys ...string) (putBack func()) {
 	for _, key := range keys {
 		objects[key] = w.get(key)
 	}
-	w.must(w.bucket.Delete(w.ctx(), keys...))
+	w.Must(w.bucket.Delete(w.Ctx(), keys...))
 	return func() {
 		for key, data := range objects {
-			_, err := w.bucket.PutIfAbsent(w.ctx(), key, data)
-			w.must(err)
+			_, err := w.bucket.PutIfAbsent(w.Ctx(), key, data)
+			w.Must(err)
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 // restoreTopic stops the node, and restores one topic of another cluster into it.
 func (h *host) restoreTopic(cluster kafka.UUID, topic string) error {
-	h.stop()
-	config, dependencies := h.setup()
-	_, err := firn.Restore(h.ctx(), config, dependencies, firn.RestoreOptions{Cluster: cluster, Topics: []string{topic}})
+	h.Stop()
+	config, dependencies := h.Setup()
+	_, err := firn.Restore(h.Ctx(), config, dependencies, firn.RestoreOptions{Cluster: cluster, Topics: []string{topic}})
 	return err
 }
 
@@ -25,35 +25,35 @@ func TestOffsetsSurviveASourceThatIsRestoredTopicByTopic(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("urgent", 1)
 		w.orders("a b")
-		r, old := w.replica(), w.source.image().ClusterID
-		r.commit("group", "orders", 0, 1)
-		w.source.stop()
+		r, old := w.replica(), w.source.Image().ClusterID
+		r.Commit("group", "orders", 0, 1)
+		w.source.Stop()
 		w.source = w.newSource("restored", w.bucket)
 		for _, topic := range []string{"urgent", "orders"} {
-			w.must(w.source.restoreTopic(old, topic))
+			w.Must(w.source.restoreTopic(old, topic))
 			w.source.start()
 			settle()
 		}
-		w.equal("the group's records", r.read("orders", kgo.ConsumerGroup("group")), "1:b")
+		w.Equal("the group's records", r.Read("orders", kgo.ConsumerGroup("group")), "1:b")
 	})
 }
 
 func TestARestoredReplicaWaitsForTheSourcesOffsets(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a b")
-		w.source.commit("group", "orders", 0, 1)
+		w.source.Commit("group", "orders", 0, 1)
 		own := objectstore.NewMemory()
 		r := w.newHost("replica", own, "firn.object.store=s3://own", "firn.attach="+sourceURL).start()
 		settle()
-		id := r.image().ClusterID
-		r.stop()
+		id := r.Image().ClusterID
+		r.Stop()
 		w.seen.SetRules(refuse(""))
 		r = w.newHost("restored", own, "firn.object.store=s3://own").restore(id)
-		consumer := r.client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("group"))
+		consumer := r.Client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("group"))
 		time.Sleep(3 * time.Second)
 		w.seen.SetRules()
 		settle()
-		w.equal("the group's records", w.poll(consumer), "1:b")
+		w.Equal("the group's records", w.Poll(consumer), "1:b")
 	})
 }
 
@@ -61,20 +61,20 @@ func TestAReplicaMustDetachItsSourceToRestoreIt(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("other", 1)
 		w.orders("a")
-		r, old := w.newSource("replica", w.bucket).start(), w.source.image().ClusterID
+		r, old := w.newSource("replica", w.bucket).start(), w.source.Image().ClusterID
 		for _, topics := range []string{"", "other"} {
-			_, err := r.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL, Topics: topics})
-			w.must(err)
+			_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL, Topics: topics})
+			w.Must(err)
 		}
-		w.source.stop()
+		w.source.Stop()
 		for _, topic := range []string{"other", "orders"} {
 			if err := r.restoreTopic(old, topic); err == nil || !strings.Contains(err.Error(), "firn tier detach") {
 				w.Errorf("restore of %s: got %v, want the advice to detach", topic, err)
 			}
 		}
-		w.equal("claims", w.keys("/claim"), "[]")
-		w.must(r.start().attachments().Detach(w.ctx(), old.Hex()), r.restoreTopic(old, "orders"))
-		r.start().write("orders", 0, "b")
-		w.equal("records", r.read("orders"), "0:a 1:b")
+		w.Equal("claims", w.keys("/claim"), "[]")
+		w.Must(r.start().attachments().Detach(w.Ctx(), old.Hex()), r.restoreTopic(old, "orders"))
+		r.start().Write("orders", 0, "b")
+		w.Equal("records", r.Read("orders"), "0:a 1:b")
 	})
 }

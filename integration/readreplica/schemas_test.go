@@ -10,22 +10,22 @@ import (
 )
 
 func (h *host) subjects() string {
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: h.dial}}
-	response, err := client.Get("http://" + h.name + ":8081/subjects")
-	h.must(err)
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: h.Dial}}
+	response, err := client.Get("http://" + h.Name + ":8081/subjects")
+	h.Must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	h.must(err)
+	h.Must(err)
 	return strings.TrimSpace(string(body))
 }
 
 // uploadSchemas writes a schema for each id to the source. Its subject is that id.
 func (w *world) uploadSchemas(ids string) {
-	client := w.source.client()
+	client := w.source.Client()
 	defer client.Close()
 	for id := range strings.FieldsSeq(ids) {
 		version := `{"subject":"` + id + `","version":1,`
-		w.must(client.ProduceSync(w.ctx(), &kgo.Record{
+		w.Must(client.ProduceSync(w.Ctx(), &kgo.Record{
 			Topic: "_schemas", Key: []byte(version + `"keytype":"SCHEMA","magic":1}`),
 			Value: []byte(version + `"id":` + id + `,"schema":"\"int\"","deleted":false}`),
 		}).FirstErr())
@@ -39,13 +39,13 @@ func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
 			run(t, func(w *world) {
 				w.source.create("_schemas", 1)
 				w.uploadSchemas("1")
-				topic, _ := w.source.image().Heading("_schemas")
-				cluster := w.source.image().ClusterID
-				w.source.own.SetRules(refuse("/meta/"))
+				topic, _ := w.source.Image().Heading("_schemas")
+				cluster := w.source.Image().ClusterID
+				w.source.Bucket.SetRules(refuse("/meta/"))
 				w.uploadSchemas("2 3")
-				w.source.stop()
+				w.source.Stop()
 				r := w.replica("firn.registry.listener=replica1:8081")
-				w.equal("subjects", r.subjects(), `["1","2","3"]`)
+				w.Equal("subjects", r.subjects(), `["1","2","3"]`)
 
 				w.seen.SetRules(refuse(""))
 				w.withhold(w.keys(topic.ID.Hex())[1:]...)
@@ -53,7 +53,7 @@ func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
 				w.uploadSchemas(later)
 				w.seen.SetRules()
 				settle()
-				w.equal("subjects after the restore", r.subjects(), want)
+				w.Equal("subjects after the restore", r.subjects(), want)
 			})
 		})
 	}

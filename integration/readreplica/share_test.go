@@ -32,16 +32,16 @@ type worker struct {
 
 func (h *host) worker(groupSettings ...string) worker {
 	h.Helper()
-	k := worker{h, h.client()}
+	k := worker{h, h.Client()}
 	for _, setting := range groupSettings {
 		name, value, _ := strings.Cut(setting, "=")
 		request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 		}}}
-		response, err := request.RequestWith(h.ctx(), k.conn)
-		h.must(err)
-		h.must(kerr.ErrorForCode(response.Resources[0].ErrorCode))
+		response, err := request.RequestWith(h.Ctx(), k.conn)
+		h.Must(err)
+		h.Must(kerr.ErrorForCode(response.Resources[0].ErrorCode))
 	}
 	return k
 }
@@ -50,20 +50,20 @@ func (h *host) worker(groupSettings ...string) worker {
 func (k worker) take(records int32, ack int8) (taken []string) {
 	k.Helper()
 	join := kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "m", SubscribedTopicNames: []string{"orders"}}
-	joined, err := join.RequestWith(k.ctx(), k.conn)
-	k.must(err)
-	k.must(kerr.ErrorForCode(joined.ErrorCode))
-	topic, _ := k.image().Heading("orders")
+	joined, err := join.RequestWith(k.Ctx(), k.conn)
+	k.Must(err)
+	k.Must(kerr.ErrorForCode(joined.ErrorCode))
+	topic, _ := k.Image().Heading("orders")
 	request := kmsg.ShareFetchRequest{
 		GroupID: &join.GroupID, MemberID: &join.MemberID, MaxWaitMillis: 500, MaxBytes: 1 << 20, MaxRecords: records,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
 	send := func() kmsg.ShareFetchResponseTopicPartition {
-		response, err := request.RequestWith(k.ctx(), k.conn.Broker(int(k.partition().Leader)))
-		k.must(err)
-		k.must(kerr.ErrorForCode(response.ErrorCode))
+		response, err := request.RequestWith(k.Ctx(), k.conn.Broker(int(k.partition().Leader)))
+		k.Must(err)
+		k.Must(kerr.ErrorForCode(response.ErrorCode))
 		p := response.Topics[0].Partitions[0]
-		k.must(kerr.ErrorForCode(p.ErrorCode), kerr.ErrorForCode(p.AcknowledgeErrorCode))
+		k.Must(kerr.ErrorForCode(p.ErrorCode), kerr.ErrorForCode(p.AcknowledgeErrorCode))
 		return p
 	}
 	fetched, acks := send(), &request.Topics[0].Partitions[0].AcknowledgementBatches
@@ -97,8 +97,8 @@ func (k worker) drain() string {
 func (k worker) startOffset() int64 {
 	k.Helper()
 	request := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}
-	response, err := request.RequestWith(k.ctx(), k.conn.SeedBrokers()[0])
-	k.must(err)
+	response, err := request.RequestWith(k.Ctx(), k.conn.SeedBrokers()[0])
+	k.Must(err)
 	return response.Groups[0].Topics[0].Partitions[0].StartOffset
 }
 
@@ -107,18 +107,18 @@ func TestShareGroupsRepeatNothingAfterElectionsInEitherCluster(t *testing.T) {
 		w.orders("a")
 		r := w.member(1).start()
 		r.worker(earliest)
-		consumer := r.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
-		w.equal("records", w.poll(consumer), "0:a")
+		consumer := r.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
+		w.Equal("records", w.Poll(consumer), "0:a")
 		w.member(2).start()
 		for i, leader := range []int32{2, 1, 2, 1} {
-			moved, err := r.admin().AlterPartitionAssignments(w.ctx(), map[string]map[int32][]int32{"orders": {0: {leader}}})
-			w.must(err, moved.Error())
-			w.equal("records after an election", w.poll(consumer), "")
+			moved, err := r.Admin().AlterPartitionAssignments(w.Ctx(), map[string]map[int32][]int32{"orders": {0: {leader}}})
+			w.Must(err, moved.Error())
+			w.Equal("records after an election", w.Poll(consumer), "")
 			if i == 2 {
-				w.source.newEpoch()
+				w.source.NewEpoch()
 			}
 			w.upload("b")
-			w.equal("new records", w.poll(consumer), fmt.Sprint(i+1, ":b"))
+			w.Equal("new records", w.Poll(consumer), fmt.Sprint(i+1, ":b"))
 		}
 	})
 }
@@ -126,17 +126,17 @@ func TestShareGroupsRepeatNothingAfterElectionsInEitherCluster(t *testing.T) {
 func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a")
-		topic, _ := w.source.image().Heading("orders")
-		cluster := w.source.image().ClusterID
-		w.source.own.SetRules(refuse("/meta/"))
+		topic, _ := w.source.Image().Heading("orders")
+		cluster := w.source.Image().ClusterID
+		w.source.Bucket.SetRules(refuse("/meta/"))
 		w.upload("b c")
-		w.source.stop()
+		w.source.Stop()
 		k := w.replica().worker(earliest)
-		w.equal("records", k.drain(), "0:a 1:b 2:c")
+		w.Equal("records", k.drain(), "0:a 1:b 2:c")
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
 		w.source = w.newSource("restored", w.bucket).restore(cluster)
 		w.upload("x y", "z")
-		w.equal("records after the source's restore", k.drain(), "1:x 2:y 3:z")
+		w.Equal("records after the source's restore", k.drain(), "1:x 2:y 3:z")
 	})
 }
 
@@ -144,25 +144,25 @@ func TestAShareGroupStartsAtItsStartOffsetAtTheSource(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a b c d")
 		atSource := w.source.worker(earliest)
-		w.equal("records at the source", atSource.take(1, window.Accept), "[0:a]")
+		w.Equal("records at the source", atSource.take(1, window.Accept), "[0:a]")
 		settle()
 		k := w.replica().worker()
-		w.equal("records at the replica", k.take(1, window.Accept), "[1:b]")
+		w.Equal("records at the replica", k.take(1, window.Accept), "[1:b]")
 		atSource.drain()
 		settle()
-		k.newEpoch()
-		w.equal("records after the source's group has moved on", k.worker().drain(), "2:c 3:d")
+		k.NewEpoch()
+		w.Equal("records after the source's group has moved on", k.worker().drain(), "2:c 3:d")
 	})
 }
 
 func TestAShareGroupTakesNoCommittedOffsetsFromTheSource(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a b")
-		w.source.commit("workers", "orders", 0, 1)
+		w.source.Commit("workers", "orders", 0, 1)
 		settle()
 		k := w.replica().worker()
 		k.drain()
-		w.equal("committed offsets", k.committed("workers"), "[]")
+		w.Equal("committed offsets", k.Committed("workers"), "[]")
 	})
 }
 
@@ -171,16 +171,16 @@ func TestARestoreOfAReplicaKeepsItsShareGroups(t *testing.T) {
 		w.orders("a b c")
 		own, settings := objectstore.NewMemory(), []string{"firn.object.store=s3://own", "firn.attach=" + sourceURL}
 		r := w.newHost("replica", own, settings...).start()
-		w.equal("records", r.worker(earliest).take(2, window.Accept), "[0:a 1:b]")
+		w.Equal("records", r.worker(earliest).take(2, window.Accept), "[0:a 1:b]")
 		settle()
-		cluster := r.image().ClusterID
-		r.stop()
-		plan, err := restore.MakePlan(w.ctx(), restore.Options{Bucket: own, RewindGroups: true, RewindTo: time.UnixMilli(1)})
-		w.must(err)
+		cluster := r.Image().ClusterID
+		r.Stop()
+		plan, err := restore.MakePlan(w.Ctx(), restore.Options{Bucket: own, RewindGroups: true, RewindTo: time.UnixMilli(1)})
+		w.Must(err)
 		r = w.newHost("restored", own, settings...).restore(cluster)
 		settle()
-		w.equal("records after the restore", r.worker().drain(), "2:c")
-		w.equal("what --rewind-groups would do", plan.Rewinds, "[{workers orders 0 2 0}]")
+		w.Equal("records after the restore", r.worker().drain(), "2:c")
+		w.Equal("what --rewind-groups would do", plan.Rewinds, "[{workers orders 0 2 0}]")
 	})
 }
 
@@ -189,10 +189,10 @@ func TestAShareGroupStartsAgainAfterADetachBetweenTwoHeartbeats(t *testing.T) {
 		w.orders("a")
 		k := w.replica("firn.attach=").worker(earliest)
 		for range 2 {
-			status, err := k.attachments().Attach(w.ctx(), attach.Request{URL: sourceURL})
-			w.must(err)
-			w.equal("records", k.drain(), "0:a")
-			w.must(k.attachments().Detach(w.ctx(), status.Cluster))
+			status, err := k.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+			w.Must(err)
+			w.Equal("records", k.drain(), "0:a")
+			w.Must(k.attachments().Detach(w.Ctx(), status.Cluster))
 			time.Sleep(time.Second)
 		}
 	})
@@ -208,9 +208,9 @@ func TestAnAttachedDeadLetterTopicDoesNotBlockAShareGroup(t *testing.T) {
 			k := r.worker(earliest, "errors.deadletterqueue.copy.record.enable=true", "errors.deadletterqueue.topic.name="+topic)
 			k.take(1, window.Reject)
 			settle()
-			w.equal("start offset with "+topic, k.startOffset(), i+1)
+			w.Equal("start offset with "+topic, k.startOffset(), i+1)
 		}
-		w.equal("dead letters", r.read("dlq.own"), "0:a")
+		w.Equal("dead letters", r.Read("dlq.own"), "0:a")
 	})
 }
 
@@ -218,9 +218,9 @@ func TestAnAttachedDeadLetterTopicDoesNotBlockAShareGroup(t *testing.T) {
 func (h *host) eraseKey(key string) {
 	h.Helper()
 	keys, _, err := keylist.Read(strings.NewReader(key+"\n"), keylist.Text, nil)
-	h.must(err)
-	_, err = node.Inspect(h.node).Eraser().Start(h.ctx(), erase.Request{Topic: "orders", List: keys})
-	h.must(err)
+	h.Must(err)
+	_, err = node.Inspect(h.Node).Eraser().Start(h.Ctx(), erase.Request{Topic: "orders", List: keys})
+	h.Must(err)
 }
 
 func TestShareGroupsGetNoErasedRecordsFromTheLeadersMemory(t *testing.T) {
@@ -232,14 +232,14 @@ func TestShareGroupsGetNoErasedRecordsFromTheLeadersMemory(t *testing.T) {
 		taken := k.take(1, window.Accept)
 		k.eraseKey("s")
 		for range 25 {
-			if k.image().Erasures[0].Stage < image.ErasureCollecting {
+			if k.Image().Erasures[0].Stage < image.ErasureCollecting {
 				time.Sleep(300 * time.Millisecond)
 				taken = append(taken, k.take(1, window.Accept)...)
 			}
 		}
-		w.equal("stage", k.image().Erasures[0].Stage, image.ErasureCollecting)
-		k.write("orders", 0, "c")
-		w.equal("the last records", append(taken, strings.Fields(k.drain())...)[29:], "[29:a 31:b 33:c]")
+		w.Equal("stage", k.Image().Erasures[0].Stage, image.ErasureCollecting)
+		k.Write("orders", 0, "c")
+		w.Equal("the last records", append(taken, strings.Fields(k.drain())...)[29:], "[29:a 31:b 33:c]")
 	})
 }
 
@@ -250,8 +250,8 @@ func TestTheReceiptNamesDeadLetterTopics(t *testing.T) {
 		w.orders("a")
 		w.source.eraseKey("a")
 		time.Sleep(2 * time.Minute)
-		img := w.source.image()
-		w.equal("stage", img.Erasures[0].Stage, image.ErasureDone)
+		img := w.source.Image()
+		w.Equal("stage", img.Erasures[0].Stage, image.ErasureDone)
 		unreached := erase.Describe(img, img.Erasures[0]).Receipt.Unreached
 		if !slices.Contains(unreached, "the dead-letter topics of share groups: dlq.orders") {
 			w.Errorf("the receipt names %q", unreached)

@@ -91,6 +91,9 @@ func boundedResources(a *actor) {
 	)
 	a.on(probing, func(a *actor) {
 		nodes := len(a.nodes())
+		if a.has("link") {
+			nodes++ // the source
+		}
 		a.within(2*time.Minute, "the goroutines of clients and crashed nodes end", func() error {
 			bound := nodes*goroutinesPerNode + len(a.sample().partitions)*goroutinesPerPartition
 			if count := runtime.NumGoroutine(); count > bound {

@@ -105,7 +105,7 @@ func (a *actor) healthIsWell() error {
 		}
 		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
 			// The operator's reassignments ignore racks.
-			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" {
+			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" && !a.migration.explains(finding) {
 				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
 			}
 		}

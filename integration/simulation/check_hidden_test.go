@@ -66,6 +66,7 @@ func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Und
 	case c.held && before.Segments > 0 && (removed || hidden):
 		a.failf("%v is under a hold, and its start has moved from %+v to %+v", c.placed, before, c.Tier)
 	case !removed:
+	case c.Tier.Start <= a.deletedAtSource(c.placed): // a link does not hide a gap
 	case before.Undo.Hides():
 		if c.Tier.Start > before.Undo.DueEnd(c.elapsedMs) {
 			a.failf("%v has removed hidden records at %d ms, before they were due: %v", c.placed, c.elapsedMs,

@@ -67,7 +67,14 @@ func describeMetadata(a *actor, process *firn.Node) (lines []string) {
 		add(broker, rack)
 	}
 	for topic := range img.Headings() {
+		if topic.Link != nil {
+			add(topic.Name, *topic.Link)
+			topic.Link = nil
+		}
 		add(topic)
+	}
+	for _, link := range img.Links() {
+		add(*link)
 	}
 	for _, p := range placedIn(img) {
 		state := *p.Partition

@@ -96,11 +96,11 @@ func (a *actor) compareCopies(p sampled) error {
 	if compacted {
 		return errors.Join(sameRecords(copies), sameLatestValues(served))
 	}
-	return sameBatches(copies)
+	return sameBatches(copies, a.deletedAtSource(p.placed))
 }
 
-// sameBatches checks that no copy has a gap, and that all have the same bytes where they overlap.
-func sameBatches(copies []logCopy) error {
+// sameBatches checks that no copy has a gap above an offset, and that all have the same bytes where they overlap.
+func sameBatches(copies []logCopy, gapsBelow int64) error {
 	type found struct {
 		batch record.Batch
 		in    string
@@ -109,7 +109,7 @@ func sameBatches(copies []logCopy) error {
 	for _, c := range copies {
 		next := c.start
 		for _, batch := range c.batches {
-			if batch.BaseOffset() > next || next > c.start && batch.BaseOffset() < next {
+			if batch.BaseOffset() > max(next, gapsBelow) || next > c.start && batch.BaseOffset() < next {
 				return fmt.Errorf("%v continues after offset %d with %v", c, next, batch)
 			}
 			next = batch.NextOffset()
@@ -118,7 +118,7 @@ func sameBatches(copies []logCopy) error {
 			}
 			known[batch.LastOffset()] = found{batch, c.where}
 		}
-		if next < c.end {
+		if max(next, gapsBelow) < c.end {
 			return fmt.Errorf("%v has no batch after offset %d", c, next)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -206,6 +207,11 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		}
 	}
 	img := product.Inspect(restored).Image()
+	for _, topic := range img.LinkTopics(linkName) {
+		if topic.Link.Is(image.LinkCopying) {
+			a.failf("the restored node copies %s instead of pausing its link", topic.Name)
+		}
+	}
 	for _, log := range b.logs {
 		// Settings are as of the checkpoint. If tiered storage was still disabled then, the remote segments are deleted.
 		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.

@@ -114,7 +114,7 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 	if a.hasHoles(p.id.ID) {
 		return // the log cleaner may have removed records meanwhile
 	}
-	if err := sameBatches([]logCopy{before, after}); err != nil {
+	if err := sameBatches([]logCopy{before, after}, a.deletedAtSource(p.placed)); err != nil {
 		a.failf("packing has changed %v: %v", p.placed, err)
 	}
 	for _, aborted := range before.aborted {

@@ -61,17 +61,21 @@ type history struct {
 func (m *model) historyOf(topic string, id kafka.TopicIDPartition) *history {
 	h := m.historyByID[id]
 	if h == nil {
-		h = &history{
-			model: m, id: id, name: kafka.TopicPartition{Topic: topic, Partition: id.Partition}, spec: &image.Partition{},
-			ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
-			lossHistory: lossHistory{
-				damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{},
-				fencedEligible: map[kafka.BrokerID]time.Time{},
-			},
-		}
+		h = m.newHistory(topic, id)
 		m.historyByID[id], m.histories = h, append(m.histories, h)
 	}
 	return h
+}
+
+func (m *model) newHistory(topic string, id kafka.TopicIDPartition) *history {
+	return &history{
+		model: m, id: id, name: kafka.TopicPartition{Topic: topic, Partition: id.Partition}, spec: &image.Partition{},
+		ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+		lossHistory: lossHistory{
+			damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{},
+			fencedEligible: map[kafka.BrokerID]time.Time{},
+		},
+	}
 }
 
 // historiesOf returns the partitions of all topics that have had a name. It needs mu.

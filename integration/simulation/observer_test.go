@@ -137,7 +137,7 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	defer o.mu.Unlock()
 	if delta.Reset || len(delta.TopicsCreated) > 0 || len(delta.ConfigsChanged) > 0 {
 		for topic := range img.Headings() {
-			if topic.Internal || strings.Contains(topic.Configs["cleanup.policy"], "compact") {
+			if topic.Internal || strings.Contains(topic.Configs["cleanup.policy"], "compact") || topic.Name == linkedTable {
 				o.compacted[topic.ID] = true
 			}
 			if _, own := topic.Configs[settings.UndoMs]; own || !settings.IsTiered(topic.Configs) ||

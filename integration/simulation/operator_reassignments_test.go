@@ -171,7 +171,8 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 				continue
 			}
 			// The topic may have been deleted while the broker was away, or a power loss has interrupted its creation.
-			deleted := strings.HasPrefix(name, temporaryPrefix) || strings.HasPrefix(name, undonePrefix)
+			deleted := strings.HasPrefix(name, temporaryPrefix) || strings.HasPrefix(name, undonePrefix) ||
+				strings.HasPrefix(name, linkedPrefix)
 			excused := strings.HasSuffix(name, "-stray") && (deleted ||
 				a.faults.replicasMoved.Load() || !hasRecords(files, path.Join(directory, name)))
 			if !excused {

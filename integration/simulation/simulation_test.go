@@ -49,6 +49,7 @@ type simulation struct {
 	settings  []string       // of all nodes
 	undoLimit time.Duration  // firn.tier.undo.ms
 	queues    []*queueLedger // of the share group
+	migration *migration     // nil without a link
 	hooks     [phases][]func()
 	equip     []func(*node, *firn.Dependencies) // called before each start of a node
 	onStart   []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving

@@ -79,7 +79,8 @@ func eraseRecords(a *actor) {
 func orderErasure(a *actor, through product.Inspector) bool {
 	topic, found := through.Image().Topic(oneOf(a.random, a.sharedTopics()...).name)
 	for other := range through.Image().Topics() {
-		if strings.HasPrefix(other.Name, undonePrefix) && a.random.IntN(4) == 0 {
+		linked := other.Link != nil && !a.has("link-loss") // after an erasure, a topic cannot be copied again
+		if (linked || strings.HasPrefix(other.Name, undonePrefix)) && a.random.IntN(4) == 0 {
 			topic = other
 		}
 	}

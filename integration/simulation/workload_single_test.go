@@ -41,19 +41,11 @@ func (c *rawClient) produce(a *actor, p *partition, acksAll bool) error {
 	r, w := p.newRecord(a, origin{once: true})
 	batch := record.NewBuilder(record.PlainProducer())
 	batch.Append(w.timestamp, r.Key, r.Value)
-	asked := kmsg.ProduceRequest{TimeoutMillis: int32(a.session.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
-		Topic: p.topic.name, TopicID: p.topic.id,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.number, Records: batch.Build()}},
-	}}}
-	ctx, cancel := request()
-	defer cancel()
-	response, err := asked.RequestWith(ctx, c.Broker(int(route.Leader)))
-	if err = c.checked(p, err, func() int16 { return response.Topics[0].Partitions[0].ErrorCode }); err != nil || !acksAll {
+	if r.Offset, err = c.sendBatch(a, p, route.Leader, batch.Build()); err != nil || !acksAll {
 		a.tracef("wrote %v to %v on broker %d: %v", w, p, route.Leader, err)
 	}
 	switch {
 	case err == nil && acksAll:
-		r.Offset = response.Topics[0].Partitions[0].BaseOffset
 		p.note(a, r, "acknowledged")
 	case errors.Is(err, kerr.NotEnoughReplicas):
 		p.model.mu.Lock()
@@ -63,4 +55,18 @@ func (c *rawClient) produce(a *actor, p *partition, acksAll bool) error {
 		}
 	}
 	return err
+}
+
+func (c *rawClient) sendBatch(a *actor, p *partition, leader int32, batch record.Batch) (offset int64, err error) {
+	asked := kmsg.ProduceRequest{TimeoutMillis: int32(a.session.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+		Topic: p.topic.name, TopicID: p.topic.id,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.number, Records: batch}},
+	}}}
+	ctx, cancel := request()
+	defer cancel()
+	response, err := asked.RequestWith(ctx, c.Broker(int(leader)))
+	if err = c.checked(p, err, func() int16 { return response.Topics[0].Partitions[0].ErrorCode }); err != nil {
+		return 0, err
+	}
+	return response.Topics[0].Partitions[0].BaseOffset, nil
 }

@@ -15,7 +15,8 @@ import (
 func transactions(a *actor) {
 	a.set("transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")
 	for i := range 2 {
-		t := &transactor{id: fmt.Sprint("transactor-", i), unused: map[int64]int{}}
+		t := newTransactor(fmt.Sprint("transactor-", i), a.sharedPartitions)
+		t.commitsOffsets = a.has("transactional-offsets")
 		a.work(t.run)
 		a.on(checking, t.checkOffset)
 	}
@@ -26,17 +27,27 @@ func transactionalOffsets(*actor) {}
 
 // transactor is a transactional id, and a group of the same name.
 type transactor struct {
-	id      string
+	id             string
+	partitions     func() []*partition
+	commitsOffsets bool
+	lossy          bool // its coordinator may lose its state at any time
+
 	unused  map[int64]int // by producer id: the first epoch that no transaction has had
 	history []*transaction
 	offsets []int // the numbers of the transactions that have an offset
 }
 
-func (t *transactor) run(a *actor) {
-	for !a.over() {
-		client := a.producer(kgo.TransactionalID(t.id), kgo.TransactionTimeout(8*a.session))
+func newTransactor(id string, partitions func() []*partition) *transactor {
+	return &transactor{id: id, partitions: partitions, unused: map[int64]int{}}
+}
+
+func (t *transactor) run(a *actor) { t.runUntil(a, (*actor).over) }
+
+func (t *transactor) runUntil(a *actor, over func(*actor) bool, options ...kgo.Opt) {
+	for !over(a) {
+		client := a.producer(append(options, kgo.TransactionalID(t.id), kgo.TransactionTimeout(8*a.session))...)
 		var err error
-		for ; err == nil && !a.over(); a.idle(1500 * time.Millisecond) {
+		for ; err == nil && !over(a); a.idle(1500 * time.Millisecond) {
 			err = t.transact(a, client)
 		}
 		a.tracef("%s closes its client: %v", t.id, err)
@@ -61,10 +72,10 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 	number := len(t.history)
 	txn := &transaction{model: &a.model, name: fmt.Sprint(t.id, ".", number), begun: time.Now()}
 	for range 1 + a.random.IntN(4) {
-		txn.partitions = append(txn.partitions, oneOf(a.random, a.sharedPartitions()...))
+		txn.partitions = append(txn.partitions, oneOf(a.random, t.partitions()...))
 	}
 	t.history = append(t.history, txn)
-	if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch {
+	if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch && !t.lossy {
 		a.suspectUnlessLost(time.Time{}, []string{transactionsTopic}, "%s gets producer epoch %d again", t.id, epoch)
 	}
 	t.unused[id] = max(t.unused[id], int(epoch)+1)
@@ -78,7 +89,7 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 		}
 		time.Sleep(upTo(a.random, oneOf(a.random, time.Millisecond, time.Millisecond, a.session)))
 	}
-	if a.has("transactional-offsets") && a.random.IntN(4) > 0 {
+	if t.commitsOffsets && a.random.IntN(4) > 0 {
 		if err := t.commitOffset(ctx, a, client, number); err != nil {
 			return err
 		}

@@ -32,5 +32,10 @@ func workloads() []part {
 		{name: "erasure", chance: 0.3, needs: []string{"tiered-storage"}, begin: eraseRecords},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
 		{name: "schemas", chance: 0.2, begin: schemaRegistry},
+		{name: "link", chance: 0.25, begin: clusterLink},
+		{name: "link-keep", chance: 0.2, needs: []string{"link", "tiered-storage"}, begin: func(*actor) {}}, // see migration
+		{name: "link-loss", chance: 0.25, needs: []string{"link"}, begin: func(*actor) {}},
+		{name: "link-now", chance: 0.35, needs: []string{"link"}, begin: func(*actor) {}},
+		{name: "link-standby", chance: 0.2, needs: []string{"link"}, begin: func(*actor) {}},
 	}
 }

@@ -40,6 +40,10 @@ const (
 	RegistryStaleDecision = false
 	// RegistryNoIDGap has a restored cluster continue directly after the last schema id that the bucket knows.
 	RegistryNoIDGap = false
+	// LinkPromotesEarly has a promotion open a partition that has not reached the end of its source.
+	LinkPromotesEarly = false
+	// LinkDropsAborts has a link skip the markers that abort the source's transactions.
+	LinkDropsAborts = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

@@ -29,6 +29,8 @@ var (
 	EraseWholeBatch           = chosen == "erase-whole-batch"
 	RegistryStaleDecision     = chosen == "registry-stale-decision"
 	RegistryNoIDGap           = chosen == "registry-no-id-gap"
+	LinkPromotesEarly         = chosen == "link-promotes-early"
+	LinkDropsAborts           = chosen == "link-drops-aborts"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

@@ -17,6 +17,10 @@ const (
 	BucketMarker     Kind = 'M' // the marker that proves that two nodes use the same bucket
 	Garbage          Kind = 'G' // the objects that await deletion from the bucket
 	Attachments      Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
+	Links            Kind = 'N' // creates, changes or describes cluster links; needs feature level 8
+	LinkReports      Kind = 'n' // the progress of the linked partitions that a broker leads; needs feature level 8
+	LinkGroups       Kind = 'o' // copies or describes a link's groups on a coordinator; needs feature level 8
+	LinkProbe        Kind = 'O' // whether a broker reaches a link's source, and its free space; needs feature level 8
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
@@ -83,6 +87,10 @@ func Table() []Spec {
 		{BucketMarker, "BucketMarker", ToController, Binary, "49a8531e"},
 		{Garbage, "Garbage", ToController, Binary, "49a8531e"},
 		{Attachments, "Attachments", ToController, JSON, ""},
+		{Links, "Links", ToController, JSON, ""},
+		{LinkReports, "LinkReports", ToBroker, Gob, ""},
+		{LinkGroups, "LinkGroups", ToBroker, Gob, ""},
+		{LinkProbe, "LinkProbe", ToBroker, Gob, ""},
 		{Verification, "Verification", ToBroker | ToController, JSON, "49a8531e"},
 		{Health, "Health", ToBroker | ToController, JSON, "49a8531e"},
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},

@@ -64,7 +64,7 @@ func brokerSettings() []Setting {
 		}
 		settings = append(settings, s)
 	}
-	for _, row := range slices.Concat(ownRows(), exportRows(), attachRows(), httpRows(), rebalanceRows()) {
+	for _, row := range slices.Concat(ownRows(), exportRows(), attachRows(), linkRows(), httpRows(), rebalanceRows()) {
 		s := row.setting()
 		s.KafkaDefault = nil
 		s.Synonyms = []string{row.name}
@@ -143,6 +143,8 @@ func familySetting(name string) (Setting, bool) {
 		s.Doc = "firn does not load Java classes. Configure the object store with firn.object.store."
 	case strings.HasPrefix(name, "rlmm.config."):
 		s.Doc = "Remote segments are recorded in the cluster's metadata."
+	case isLinkConfig(name):
+		s.Effect, s.Doc = Acts, "The properties file with which a link connects to its source."
 	case ofMetadataTopic(name):
 		s.Doc = MetadataTopicDoc
 	case strings.HasPrefix(name, ListenerPrefix):

@@ -44,7 +44,7 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 
 // divergence returns the first offset at which a log may have other records than the state's log had (KIP-279).
 func (s State) divergence(log Log) int64 {
-	if s.LeaderEpoch == kafka.NoLeaderEpoch {
+	if s.LeaderEpoch <= kafka.NoLeaderEpoch {
 		return log.End
 	}
 	end, _ := log.endOf(s.LeaderEpoch)

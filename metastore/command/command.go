@@ -64,6 +64,9 @@ const (
 	TypeReportErasure       Type = 73
 	TypeAdvanceErasure      Type = 74
 	TypeConfirmTable        Type = 75
+	TypeChangeLink          Type = 80
+	TypeFollowLink          Type = 81
+	TypeRaiseLeaderEpochs   Type = 82
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -124,6 +127,9 @@ func (t Type) String() string {
 		TypeReportErasure:       "report_erasure",
 		TypeAdvanceErasure:      "advance_erasure",
 		TypeConfirmTable:        "confirm_table",
+		TypeChangeLink:          "change_link",
+		TypeFollowLink:          "follow_link",
+		TypeRaiseLeaderEpochs:   "raise_leader_epochs",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -235,6 +241,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAccessBody(kind, c)
 	case TypeAttach, TypeDetach, TypeFollowSource:
 		return readAttachBody(kind, c)
+	case TypeChangeLink, TypeFollowLink, TypeRaiseLeaderEpochs:
+		return readLinkBody(kind, c)
 	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
 		return readDeletedBody(kind, c)
 	default:

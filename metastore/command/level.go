@@ -27,6 +27,8 @@ const (
 	Level6 = 6
 	// Level7 has the records and APIs of share groups and streams groups.
 	Level7 = 7
+	// Level8 has the formats and RPCs of cluster links.
+	Level8 = 8
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.

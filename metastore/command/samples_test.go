@@ -82,7 +82,7 @@ func sampleDetailedChanges() []PartitionChange {
 
 // samples has each command at least once.
 func samples() []Command {
-	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(), erasureSamples())
+	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(), erasureSamples(), linkSamples())
 }
 
 // baseSamples are the commands of commands.golden, with every field set.

@@ -31,6 +31,7 @@ type Delta struct {
 	CheckpointWritten   bool // to the bucket, by the tier
 	ControllerChanged   bool
 	AttachmentsChanged  bool
+	LinksChanged        bool // a Link or a TopicLink
 
 	// DeletedChanged are the topics whose DeletedTopic has come, changed or gone, or whose saved offsets have changed.
 	DeletedChanged []kafka.TopicID
@@ -51,7 +52,7 @@ func (d *Delta) AccessChanged() bool {
 // Empty tells whether nothing changed that a watcher could care about.
 func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten && len(d.ErasuresChanged) == 0 &&
-		!d.AttachmentsChanged &&
+		!d.AttachmentsChanged && !d.LinksChanged &&
 		len(d.TopicsCreated) == 0 && len(d.TopicsDeleted) == 0 && len(d.PartitionsChanged) == 0 &&
 		len(d.ConfigsChanged) == 0 && len(d.GroupConfigsChanged) == 0 && len(d.TierChanged) == 0 &&
 		len(d.BrokersChanged) == 0 && !d.VotersChanged && !d.AccessChanged() && len(d.DeletedChanged) == 0

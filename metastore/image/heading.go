@@ -19,6 +19,7 @@ type Heading struct {
 	FirstEpoch        kafka.LeaderEpoch
 	FormerNames       []string
 	Source            kafka.UUID
+	Link              *TopicLink
 }
 
 // Heading is all of the topic but its partitions.
@@ -26,7 +27,7 @@ func (t *Topic) Heading() Heading {
 	return Heading{
 		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
 		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor, FirstEpoch: t.FirstEpoch, FormerNames: t.FormerNames,
-		Source: t.Source,
+		Source: t.Source, Link: t.Link,
 	}
 }
 

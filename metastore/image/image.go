@@ -31,6 +31,7 @@ type Image struct {
 	groupConfigs  map[string]map[string]string
 	features      map[string]int16
 	attachments   []*Attachment
+	links         []*Link
 	acls          *aclIndex // nil before the first one
 	credentials   table[access.Credential]
 	quotas        table[access.Quota]
@@ -103,6 +104,8 @@ type Topic struct {
 	// Source identifies the Attachment of a topic that belongs to another cluster, and is zero otherwise. The Origins of
 	// such a topic do not include this cluster.
 	Source kafka.UUID
+	// Link is nil unless a link copies the topic, or has promoted it.
+	Link *TopicLink
 }
 
 // WantedReplicas is how many replicas each partition ought to have. It has fewer where there were too few brokers when

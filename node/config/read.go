@@ -36,6 +36,7 @@ func (r *reader) config() Config {
 	cfg.Server.MaxPooledBytes = min(cfg.Server.MaxPooledBytes, cfg.Server.MaxInFlightBytes/4)
 	cfg.Groups.Consumer.Classic = cfg.Groups.Classic
 	r.listenerLimits(&cfg)
+	r.linkFiles(&cfg)
 	r.checkServes(&cfg)
 	r.refuseThoseOfTheCluster()
 	r.doubts(&cfg)

@@ -197,6 +197,8 @@ func tierRows(c *Config) []row {
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
 		{"firn.tier.verify.max.bytes.per.second", into(&c.Tier.VerifyBytesPerSecond, settings.ParseLong)},
 		{settings.Attach, into(&c.Attach, list)},
+		{settings.LinkConfigDir, into(&c.Links.Dir, text)},
+		{settings.LinkPollMs, into(&c.Links.Poll, milliseconds)},
 		{settings.AttachPollMs, into(&c.Tier.AttachPoll, milliseconds)},
 		{"firn.tier.checkpoint.interval.ms", into(&c.Tier.CheckpointInterval, milliseconds)},
 		{"remote.log.reader.threads", into(&c.Tier.FetchConcurrency, integer)},

@@ -33,6 +33,7 @@ type Options struct {
 	Metadata   Metadata
 	Saved      SavedOffsets
 	Sources    SourceCommits
+	Links      group.Links
 	Peers      Peers
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
@@ -99,7 +100,7 @@ func New(options Options) *Coordinators {
 		ShareIntervals: func(group string) consumer.Intervals {
 			return config.IntervalsOfShareGroup(options.ShareIntervals, options.Metadata.Image().GroupConfig(group))
 		},
-		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources},
+		Recall: c.recall, Undo: c.undo, Sources: sources{options.Sources}, Links: options.Links,
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{

@@ -38,7 +38,7 @@ func (s sources) Commits(name string) (all []group.Committed, err error) {
 				}
 				all = append(all, group.Committed{
 					Group: name, TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: o.Partition},
-					TopicID: topic.ID, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
+					TopicID: topic.ID, Offset: o.Offset, LeaderEpoch: max(o.LeaderEpoch, kafka.NoLeaderEpoch), Metadata: o.Metadata,
 				})
 			}
 		}

@@ -80,7 +80,11 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		return err
 	}
 	for i := range r.plan.Topics {
-		if err := r.restoreTopic(ctx, b, &r.plan.Topics[i]); err != nil {
+		err := r.restoreTopic(ctx, b, &r.plan.Topics[i])
+		if err == nil {
+			err = r.restoreTopicLink(ctx, b, &r.plan.Topics[i])
+		}
+		if err != nil {
 			return fmt.Errorf("restore topic %s: %w", r.plan.Topics[i].Name, err)
 		}
 	}
@@ -88,6 +92,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		if err := restoreAttachment(ctx, b, a); err != nil {
 			return fmt.Errorf("restore the attachment of cluster %s: %w", a.Cluster.Hex(), err)
 		}
+	}
+	if err := r.restoreLinks(ctx, b); err != nil {
+		return err
 	}
 	return r.restoreErasures(ctx, b)
 }

@@ -39,6 +39,9 @@ func (r *restoration) restoreOneDeleted(ctx context.Context, b *base.Base, delet
 			return err
 		}
 	}
+	if err := r.restoreTopicLink(ctx, b, topic); err != nil {
+		return err
+	}
 	commands := []command.Command{command.DeleteTopic{
 		ID: topic.ID, ElapsedMs: b.Meta.ElapsedMs(), Keep: deletion.Kept, DeletedAt: deletion.DeletedAt,
 		MinWaitMs: deletion.WaitMs, MaxWaitMs: deletion.WaitMs,

@@ -85,6 +85,9 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 		}
 		group.Go(func() error {
 			err := commitGroup(ctx, admin, expiring, one)
+			if err == nil {
+				err = restoreCopies(ctx, admin, n, one)
+			}
 			if err == nil && len(one.Shares) > 0 {
 				err = r.restoreShares(ctx, admin, n, one)
 			}
@@ -125,10 +128,25 @@ func (r *restoration) restoreShares(ctx context.Context, admin *kadm.Client, n *
 	return node.RestoreShareGroup(ctx, n, group)
 }
 
+// copied reports whether an offset has the mark of a link in place of its leader epoch.
+func copied(offset checkpoint.Offset) bool { return offset.LeaderEpoch < kafka.NoLeaderEpoch }
+
+// restoreCopies stores the offsets that a link had copied. As a client's commits, they would stop following the source.
+func restoreCopies(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group) error {
+	copies := slices.DeleteFunc(slices.Clone(group.Offsets), func(o checkpoint.Offset) bool { return !copied(o) })
+	if len(copies) == 0 {
+		return nil
+	}
+	if _, err := admin.FetchOffsets(ctx, group.Name); err != nil {
+		return err
+	}
+	return node.RestoreCopiedOffsets(ctx, n, group.Name, copies)
+}
+
 // commitGroup commits what a group had committed. An offset that had a time of its own keeps it.
 func commitGroup(ctx context.Context, admin *kadm.Client, expiring *kgo.Client, group checkpoint.Group) error {
 	lasting, byExpiry := kadm.Offsets{}, map[int64][]checkpoint.Offset{}
-	for _, offset := range group.Offsets {
+	for _, offset := range slices.DeleteFunc(slices.Clone(group.Offsets), copied) {
 		if offset.ExpiresAt != 0 {
 			byExpiry[offset.ExpiresAt] = append(byExpiry[offset.ExpiresAt], offset)
 			continue

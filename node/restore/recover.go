@@ -138,7 +138,8 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		err = report.lose(left, options.Lost, found.Added)
 	}
 	if err == nil {
-		err = recoverErasures(left, found)
+		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links.Links, found.Links.ByTopic()),
+			left.RaiseProducerIDs(found.NextProducerID))
 	}
 	if err != nil || !options.Execute {
 		return report, err

@@ -11,15 +11,17 @@ import (
 	"github.com/firnlog/firn/retention"
 )
 
-// WakeForDue returns a watcher of the metadata that runs retention at once where hidden records were dropped.
+// WakeForDue returns a watcher of the metadata that runs retention at once where hidden records were dropped, and
+// after an upload of a linked partition, whose history fills the disks of followers faster than the interval allows.
 func (p *Partitions) WakeForDue(enforcer *retention.Enforcer) func(*image.Image, image.Delta) {
 	return func(img *image.Image, delta image.Delta) {
 		for _, id := range delta.TierChanged {
 			spec, found := img.PartitionByID(id)
-			if !found || spec.Tier == nil || spec.Tier.Undo.DueEnd(img.ElapsedMs) == 0 {
+			if !found || spec.Tier == nil {
 				continue
 			}
-			if partition, err := p.Replicas.PartitionByID(id); err == nil {
+			partition, err := p.Replicas.PartitionByID(id)
+			if err == nil && (partition.Linked() || spec.Tier.Undo.DueEnd(img.ElapsedMs) != 0) {
 				enforcer.Wake(partition.TopicPartition())
 			}
 		}

@@ -67,6 +67,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		},
 	}
 	r.followed = state.Follower
+	r.adjustForLink(&state)
 	for _, segment := range log.Segments() {
 		state.Local = append(state.Local, retention.Segment{
 			BaseOffset: segment.BaseOffset, EndOffset: segment.EndOffset, Bytes: segment.Size,
@@ -94,6 +95,19 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		state.Remote = append(state.Remote, remotePart(ctx, tree, item))
 	}
 	return state, nil
+}
+
+// linkedLocalMs is the local retention of a linked topic without any, so that the disk need not hold its history.
+const linkedLocalMs = 60 * 60 * 1000
+
+func (r *retainedLog) adjustForLink(state *retention.PartitionState) {
+	if !r.partition.Linked() {
+		return
+	}
+	state.KeepsAll = state.KeepsAll || r.partition.FollowsSourceStart()
+	if cfg := r.partition.Config(); max(cfg.LocalRetentionMs, cfg.LocalRetentionBytes) < retention.Unlimited {
+		state.Limits.LocalMs = linkedLocalMs
+	}
 }
 
 // bytesAbove returns the size of the batches from an offset to the end of the local segment that has the offset in its

@@ -14,6 +14,8 @@ import (
 type Lineage interface {
 	// LeaderEpochs returns the current epoch of each partition that has one.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
+	// LogEpochs returns the newest epoch in each log, given the leaders' epochs. It is lower in a linked topic.
+	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
 	// EpochEnds returns where an epoch ends in some partitions. It omits those whose leaders do not know.
 	EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error)
 	// KeptStart returns the first offset that is readable, or that an undo can still bring back.
@@ -129,6 +131,11 @@ func (e *Export) leaders(ctx context.Context, marks Marks) (Marks, error) {
 			return nil, fmt.Errorf("partition %d has leader epoch %d, but the table has reached %d: %w", partition, epoch,
 				mark.Epoch, ErrSuperseded)
 		}
+	}
+	if epochs, err = e.Lineage.LogEpochs(ctx, epochs); err != nil {
+		return nil, err
+	}
+	for partition, epoch := range epochs {
 		if leaders[partition] = (Mark{Epoch: epoch}); epoch > 0 {
 			before[partition] = epoch - 1
 		}

@@ -48,6 +48,10 @@ func (c cluster) LeaderEpochs(context.Context) (map[int32]int32, error) {
 	return map[int32]int32{0: c.epochs[len(c.epochs)-1].epoch}, nil
 }
 
+func (cluster) LogEpochs(_ context.Context, leaders map[int32]int32) (map[int32]int32, error) {
+	return leaders, nil
+}
+
 func (c cluster) EpochEnds(_ context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error) {
 	epoch, asked := epochs[0]
 	switch higher := slices.IndexFunc(c.epochs, func(e epochStart) bool { return e.epoch > epoch }); {

@@ -36,7 +36,7 @@ type Brokers struct {
 	Topic   string
 	TopicID kafka.TopicID
 
-	attached bool // as of the last call of LeaderEpochs
+	attached, linked bool // as of the last call of LeaderEpochs
 }
 
 var (

@@ -35,6 +35,7 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 		}
 		epochs = map[int32]int32{}
 		_, b.attached = brokerinfo.SourceIn(&topic)
+		b.linked = brokerinfo.LinkIn(&topic) != ""
 		for _, p := range topic.Partitions {
 			if p.LeaderEpoch >= 0 && !b.attached {
 				epochs[p.Partition] = p.LeaderEpoch
@@ -44,6 +45,30 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("get the leader epochs: %w", err)
+	}
+	return epochs, nil
+}
+
+// LogEpochs implements export.Lineage. A linked log has only the epochs of its source.
+func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error) {
+	if !b.linked {
+		return leaders, nil
+	}
+	epochs := map[int32]int32{}
+	err := persist(ctx, func() error {
+		ends, err := kadm.NewClient(b.Client).ListEndOffsets(ctx, b.Topic)
+		for partition := range leaders {
+			switch end, found := ends[b.Topic][partition]; {
+			case !found || end.Err != nil:
+				return fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
+			case end.LeaderEpoch >= 0:
+				epochs[partition] = end.LeaderEpoch
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("get the leader epochs of the copied records: %w", err)
 	}
 	return epochs, nil
 }

@@ -18,6 +18,7 @@ type Checkpoint struct {
 	Deleted []DeletedTopic // by id; they are not among Topics
 	// Attachments are those of a read replica. Their topics are not among Topics.
 	Attachments []Attachment
+	Links       Links
 	Erasures    []*image.Erasure
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string

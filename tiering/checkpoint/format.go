@@ -36,6 +36,7 @@ import (
 //	  kind 6, deleted topics: list of (id, deleted at, wait, kept 1, list of (done 1, unsure 1, aborted), list of (group,
 //	          list of (partition, offset, leader epoch, metadata, time at which it expires, or 0)))
 //	  kind 7, attachments: list of (cluster id, URL, pattern, prefix, list of command.AttachedTopic)
+//	  kind 9, links: list of links, list of (topic id, its link state)
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -68,6 +69,7 @@ const (
 	shardOfDeleted      shardKind = 6
 	shardOfErasures     shardKind = 8
 	shardOfAttachments  shardKind = 7
+	shardOfLinks        shardKind = 9
 )
 
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many

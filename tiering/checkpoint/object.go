@@ -59,6 +59,8 @@ func (k shardKind) String() string {
 		return "access"
 	case shardOfAttachments:
 		return "attachments"
+	case shardOfLinks:
+		return "links"
 	case shardOfDeleted:
 		return "deleted topics"
 	case shardOfErasures:

@@ -31,6 +31,7 @@ type shard struct {
 	journals    int32 // how many there are; of a shard of offsets
 	access      Access
 	attachments []Attachment
+	links       Links
 	deleted     []DeletedTopic // with nothing of the topic but its id
 	erasures    []*image.Erasure
 }
@@ -40,6 +41,9 @@ type shard struct {
 func (s *shard) omitted() bool {
 	if s.kind == shardOfAttachments {
 		return len(s.attachments) == 0
+	}
+	if s.kind == shardOfLinks {
+		return len(s.links.Links)+len(s.links.Topics) == 0
 	}
 	if s.kind == shardOfAccess {
 		return s.access.Empty()
@@ -66,6 +70,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return s.access.append(dst)
 	case shardOfAttachments:
 		return command.AppendList(dst, s.attachments, appendAttachment)
+	case shardOfLinks:
+		return s.links.append(dst)
 	case shardOfDeleted:
 		return command.AppendList(dst, s.deleted, appendDeleted)
 	case shardOfErasures:
@@ -153,6 +159,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.access = readAccess(&c)
 	case shardOfAttachments:
 		s.attachments = list(&c, len(kafka.UUID{}), readAttachment)
+	case shardOfLinks:
+		s.links = readLinks(&c)
 	case shardOfDeleted:
 		s.deleted = readDeleted(&c)
 	case shardOfErasures:

@@ -229,6 +229,9 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 	if err := w.putShard(ctx, d, gatherAttachments(img)); err != nil {
 		return nil, false, err
 	}
+	if err := w.putShard(ctx, d, gatherLinks(img)); err != nil {
+		return nil, false, err
+	}
 	if err := w.writeAccess(ctx, d, img); err != nil {
 		return nil, false, err
 	}

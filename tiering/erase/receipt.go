@@ -72,6 +72,7 @@ func newReceipt(e *image.Erasure) *Receipt {
 		"consumers, dead-letter topics and other topics that records were copied to",
 		"exports, and tables that the cluster does not maintain",
 		"other clusters that copy the topic through links or mirroring",
+		"the source of a linked topic, and records that were copied from it after the order",
 		"the caches of read replicas until they read the next checkpoint, and their tables",
 		"backups and copies of the bucket",
 		"old object versions of earlier topics with this name whose objects were already deleted",

@@ -19,8 +19,10 @@ type Continued struct {
 	// longer has.
 	Deleted []DeletedTopic
 	Dropped []kafka.TopicID
-	// Erasures are those of a checkpoint that is newer than the metadata.
-	Erasures []*image.Erasure
+	// Erasures, Links and NextProducerID are those of a checkpoint that is newer than the metadata.
+	Erasures       []*image.Erasure
+	Links          checkpoint.Links
+	NextProducerID int64
 }
 
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
@@ -36,7 +38,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	result := &Continued{}
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
-		result.Erasures = read.Erasures
+		result.Erasures, result.Links, result.NextProducerID = read.Erasures, read.Links, read.Root.NextProducerID
 		for i := range read.Deleted {
 			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
 		}

@@ -3,6 +3,7 @@ package restore
 import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
@@ -64,11 +65,21 @@ func (p *planner) attachedByName() map[string]kafka.TopicID {
 	return ids
 }
 
+// linked reports whether a link will copy the records that a topic has lost, so that its groups need not move back.
+func (p *planner) linked(topic kafka.TopicID) bool {
+	link := p.plan.TopicLinks[topic].Unsealed()
+	return link != nil && link.State != image.LinkOpen && link.State != image.LinkEnding
+}
+
 func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) checkpoint.Offset {
 	partition := &topic.Partitions[offset.Partition]
 	partition.LeaderEpoch = max(partition.LeaderEpoch, offset.LeaderEpoch)
-	if !topic.Tiered {
-		offset.LeaderEpoch = kafka.NoLeaderEpoch // its log begins anew
+	if p.linked(topic.ID) {
+		offset.LeaderEpoch = min(offset.LeaderEpoch, kafka.NoLeaderEpoch) // keeps the mark of a copied offset
+		return offset
+	}
+	if !topic.Tiered || offset.LeaderEpoch < kafka.NoLeaderEpoch {
+		offset.LeaderEpoch = kafka.NoLeaderEpoch // its log begins anew, or it no longer follows a source
 	}
 	if offset.Offset <= partition.End || kafka.IsImportPosition(group) {
 		return offset
@@ -103,7 +114,10 @@ func (p *planner) finish() {
 				continue
 			}
 			for _, producer := range producers {
-				next = max(next, producer.ProducerID+1)
+				// An id far ahead was copied by a link, and belongs to the range of another cluster.
+				if image.ProducerIDRange(producer.ProducerID) <= image.ProducerIDRange(p.plan.NextProducerID+producerMargin) {
+					next = max(next, producer.ProducerID+1)
+				}
 			}
 		}
 	}

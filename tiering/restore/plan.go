@@ -45,6 +45,8 @@ type Plan struct {
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
 	Attachments    []checkpoint.Attachment // none unless the whole cluster is restored
+	Links          []*image.Link           // likewise
+	TopicLinks     map[kafka.TopicID]*image.TopicLink
 	Clamps         []Clamp
 	NextProducerID int64 // the first one that a new producer may get
 
@@ -149,6 +151,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	if len(options.Topics) == 0 {
 		p.plan.Erasures = read.Erasures
 		p.plan.Attachments = read.Attachments
+		p.plan.Links, p.plan.TopicLinks = read.Links.Links, read.Links.ByTopic()
 		if err := p.addDeleted(ctx, read); err != nil {
 			return nil, err
 		}

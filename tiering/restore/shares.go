@@ -45,6 +45,13 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 		}
 		partition := &topic.Partitions[share.Partition]
 		partition.LeaderEpoch = max(partition.LeaderEpoch, share.LeaderEpoch)
+		if p.linked(share.ID) {
+			if share.LeaderEpoch >= 0 { // leaders wait until the log has its records again
+				share.LeaderEpoch, share.Lineage = sharestate.Claimed, nil
+			}
+			restored = append(restored, share)
+			continue
+		}
 		if share.End() > partition.End && !topic.deleted {
 			p.plan.Clamps = append(p.plan.Clamps, Clamp{
 				Group: group.Name, Topic: topic.Name, Partition: share.Partition, Committed: share.End(), Restored: partition.End,

@@ -12,6 +12,7 @@ import { Group } from "./screens/group";
 import { Groups } from "./screens/groups";
 import { History } from "./screens/history";
 import { TopicHistory } from "./screens/history_topic";
+import { Link, Links } from "./screens/links";
 import { Login } from "./screens/login";
 import { Overview } from "./screens/overview";
 import { Restore } from "./screens/restore";
@@ -42,6 +43,8 @@ function Chosen() {
       return name ? <Subject name={name} /> : <Schemas />;
     case "history":
       return name ? <TopicHistory name={name} /> : <History />;
+    case "links":
+      return name ? <Link name={name} /> : <Links />;
     case "restore":
       return <Restore />;
     case "access":

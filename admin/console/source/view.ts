@@ -391,6 +391,176 @@ export type Saving = {
   bytes: number;
   cost: number;
 };
+export const PathLinks = "/api/v1/links";
+export const LinkCopying = "copying";
+export const LinkFollowing = "following";
+export const LinkPromoting = "promoting";
+export const LinkOpen = "open";
+export const LinkPaused = "paused";
+export const LinkWaiting = "waiting";
+export const LinkStopped = "stopped";
+export const LinkUnknown = "unknown";
+export const LinkGroupAtSource = "source";
+export const LinkGroupHere = "here";
+export const LinkGroupOnBoth = "both";
+export const LinkGap = "gap";
+export const LinkTruncated = "truncated";
+export const LinkCopiedAgain = "copied_again";
+export const LinkError = "error";
+export const LinkWarning = "warning";
+export const LinkInfo = "info";
+export const LinkUserAdded = "added";
+export const LinkUserReplaced = "replaced";
+export const LinkUserUnchanged = "unchanged";
+export const LinkUserSkipped = "skipped";
+
+export type LinkOptions = {
+  from: string[];
+  topics?: string;
+  exclude?: string;
+  groups?: string;
+  acls?: boolean;
+  quotas?: boolean;
+  keep?: boolean;
+  chain?: boolean;
+  rate?: number;
+};
+
+export type Links = {
+  links: Link[];
+  change: Action;
+};
+
+export type Link = {
+  name: string;
+  source: string;
+  options: LinkOptions;
+  state: string;
+  reason?: string;
+  progress: LinkProgress;
+  contact_at: number;
+  throttled_ms: number;
+  topics: LinkTopic[];
+  skipped: LinkSkipped[];
+  groups: LinkGroup[];
+  transactions: LinkTransaction[];
+  events: LinkEvent[];
+  warnings: string[];
+};
+
+export type LinkProgress = {
+  records_behind: number;
+  seconds_behind: number;
+  bytes_per_second: number;
+  seconds_left: number;
+};
+
+export type LinkTopic = {
+  topic: string;
+  state: string;
+  reason?: string;
+  advice?: string;
+  partitions: number;
+  progress: LinkProgress;
+  source_retention_ms: number;
+  written_at_source: number;
+};
+
+export type LinkSkipped = {
+  topic: string;
+  reason: string;
+  deliberate: boolean;
+};
+
+export type LinkGroup = {
+  group: string;
+  active: string;
+};
+
+export type LinkTransaction = {
+  topic: string;
+  partition: number;
+  producer_id: number;
+  offset: number;
+  written_at: number;
+  outcome?: string;
+};
+
+export type LinkEvent = {
+  kind: string;
+  topic: string;
+  partition: number;
+  start_offset: number;
+  end_offset: number;
+  at: number;
+};
+
+export type LinkChange = {
+  topics?: string[];
+  timeout_ms?: number;
+  now?: boolean;
+  copy_anew?: boolean;
+  discard?: boolean;
+};
+
+export type LinkPromotion = {
+  topics: string[];
+  missing: LinkRange[];
+  transactions: LinkTransaction[];
+  warnings: string[];
+};
+
+export type LinkRange = {
+  topic: string;
+  partition: number;
+  start_offset: number;
+  end_offset: number;
+};
+
+export type LinkCheck = {
+  source: string;
+  version: string;
+  brokers: number;
+  topics: number;
+  partitions: number;
+  groups: number;
+  records: number;
+  bytes: number;
+  findings: LinkFinding[];
+};
+
+export type LinkFinding = {
+  severity: string;
+  code: string;
+  message: string;
+  advice?: string;
+  names: string[];
+  count: number;
+};
+
+export type LinkUsers = {
+  credentials: LinkCredential[];
+  replace?: boolean;
+};
+
+export type LinkCredential = {
+  user: string;
+  mechanism: string;
+  iterations: number;
+  salt: string;
+  stored_key: string;
+  server_key: string;
+};
+
+export type LinkUserResults = {
+  users: LinkUserResult[];
+};
+
+export type LinkUserResult = {
+  user: string;
+  mechanism: string;
+  result: string;
+};
 export const PathMessages = "/api/v1/messages";
 
 export type MessagesUpdate = {
@@ -826,6 +996,7 @@ export type TopicRow = {
   group_count: number;
   groups: GroupLag[];
   attached?: boolean;
+  link?: string;
 };
 
 export type GroupLag = {

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/keystore"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/clientconfig"
 )
 
 const configFlagName = "command-config"

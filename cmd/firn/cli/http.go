@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/internal/clientconfig"
 )
 
 const defaultHTTP = "127.0.0.1:9644"

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"testing"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/httpaddr"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/firnlog/firn/cmd/firn/clientconfig"
+	"github.com/firnlog/firn/internal/clientconfig"
 )
 
 // notLetIn says why a broker that is there does not talk to a client with some properties. It is nil if the error is

@@ -35,6 +35,7 @@ type produceRequest struct {
 	timestamp   string
 
 	SendingFlags
+	hasTimeout   bool
 	sync         bool
 	reportFormat string
 	noProgress   bool
@@ -54,7 +55,8 @@ func Command() *cobra.Command {
 			"Retriable errors, such as NOT_ENOUGH_REPLICAS, a leader change or a full disk, are retried until\n" +
 			"nothing has been acknowledged for --timeout. After an interrupt, the command stops reading, waits up\n" +
 			"to five seconds for outstanding acknowledgements, reports the count and exits with status 1. An\n" +
-			"error or an interrupt aborts a transaction.\n\n" +
+			"error or an interrupt aborts a transaction. On a linked topic, the command waits for the promotion,\n" +
+			"without a limit unless you set --timeout.\n\n" +
 			"Text: lines end with LF or CRLF. A byte order mark is removed, and selects UTF-16 if it is for\n" +
 			"UTF-16. Text that is not UTF-8 is sent unchanged, with one warning. -D '\\n' and -f raw keep every\n" +
 			"byte.\n\n" +
@@ -137,7 +139,7 @@ func completeProduce(cmd *cobra.Command, brokers *cli.BrokerFlag) {
 
 // settle fills in what depends on other flags.
 func (p *produceRequest) settle(given func(flag string) bool) {
-	p.hasKey, p.exact = given("key"), given("delimiter")
+	p.hasKey, p.exact, p.hasTimeout = given("key"), given("delimiter"), given("timeout")
 	p.SendingFlags.Settle(given)
 	if p.sync && !given("linger") {
 		p.Linger = 0

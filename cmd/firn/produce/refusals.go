@@ -15,7 +15,10 @@ import (
 
 // refusals keeps why the cluster has last turned records away that are sent again. It is the client's logger, since kgo
 // tells nobody else of an error as long as it retries.
-type refusals struct{ last atomic.Pointer[refusal] }
+type refusals struct {
+	last   atomic.Pointer[refusal]
+	linked atomic.Pointer[string] // set while a topic waits for its promotion
+}
 
 type refusal struct {
 	code *kerr.Error
@@ -61,6 +64,9 @@ func retriedFor(account string) *kerr.Error {
 // stalled is the error of a command that has waited so long for an acknowledgement.
 func (r *refusals) stalled(waited time.Duration) error {
 	nothing := fmt.Sprintf("the cluster has acknowledged nothing for %v", waited)
+	if reason := r.linked.Load(); reason != nil {
+		return fmt.Errorf("%s (--timeout): %s", nothing, *reason)
+	}
 	last := r.last.Load()
 	if last == nil || time.Since(last.at) > waited {
 		return errors.New(nothing + "; see the broker's log, or increase --timeout")

@@ -82,6 +82,7 @@ type delivery struct {
 	client   *cli.Session
 	request  *produceRequest
 	limits   *records.TopicLimits
+	refused  *refusals
 	stop     chan struct{} // closed at the first failure
 	number   int64         // of the record that was given to the client last
 	early    bool          // a timestamp that looks like seconds was noted; only the goroutine that reads uses it
@@ -98,7 +99,7 @@ type delivery struct {
 
 func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, refused *refusals,
 ) *delivery {
-	d := &delivery{client: client, request: request, limits: limits, stop: make(chan struct{})}
+	d := &delivery{client: client, request: request, limits: limits, refused: refused, stop: make(chan struct{})}
 	d.stalled = time.AfterFunc(request.Timeout, func() { client.Cancel(refused.stalled(request.Timeout)) })
 	d.stalled.Stop()
 	return d
@@ -113,6 +114,12 @@ func (d *delivery) send(interrupt context.Context, input records.Input, defaults
 	defer d.stalled.Stop()
 	client := d.client
 	defer cli.AfterPatience(interrupt, func() { client.Cancel(context.Cause(interrupt)) })()
+
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watching, stopWatching := context.WithCancel(client.Ctx)
+	defer stopWatching()
+	watcher.Go(func() { d.awaitPromotion(watching) })
 
 	records := make(chan *kgo.Record, readAhead)
 	inputErr := make(chan error, 1)

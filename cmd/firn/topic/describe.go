@@ -35,6 +35,7 @@ type topicDescription struct {
 	Notes      []string               `json:"notes"`
 	Table      *view.TopicTable       `json:"table,omitempty"`
 	Source     *view.TopicSource      `json:"source,omitempty"`
+	Link       string                 `json:"link,omitempty"`
 }
 
 type configDescription struct {
@@ -141,6 +142,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		}
 		topic.Configs = describeConfigs(resource.Configs)
 		topic.Table = describeTable(client, server, &topic)
+		topic.Link = brokers.links[name]
 		if topic.Source = brokers.sources[name]; topic.Source == nil && topic.compacted() && isFirn() {
 			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}

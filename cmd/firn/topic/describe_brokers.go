@@ -25,6 +25,7 @@ type brokerStates struct {
 	stale      map[int32]time.Duration // the age of the metadata of those that have lost the controller
 
 	sources map[string]*view.TopicSource // of the attached topics in their metadata
+	links   map[string]string            // of the linked topics
 }
 
 // probeBrokers contacts all brokers at once.
@@ -130,7 +131,7 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 		}
 	}
 	topics := kadm.TopicDetails{}
-	states.sources = map[string]*view.TopicSource{}
+	states.sources, states.links = map[string]*view.TopicSource{}, map[string]string{}
 	for _, topic := range response.(*kmsg.MetadataResponse).Topics {
 		if topic.Topic == nil {
 			continue
@@ -146,6 +147,7 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 			}
 		}
 		topics[detail.Topic] = detail
+		states.links[detail.Topic] = brokerinfo.LinkIn(&topic)
 		if source, found := brokerinfo.SourceIn(&topic); found {
 			states.sources[detail.Topic] = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.Topic}
 		}

@@ -48,6 +48,9 @@ func (t *topicDescription) WriteText(w io.Writer, showDefaults bool) error {
 	if t.Source != nil {
 		fmt.Fprintf(w, "attached, read-only: topic %s of cluster %s\n", cli.Printable(t.Source.Topic), t.Source.Cluster)
 	}
+	if t.Link != "" {
+		fmt.Fprintf(w, "linked, read-only until `firn link promote %s`\n", cli.Printable(t.Link))
+	}
 	writeTable(w, t.Table)
 	for _, note := range t.Notes {
 		fmt.Fprintf(w, "note: %s\n", note)

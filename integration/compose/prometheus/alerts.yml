@@ -83,3 +83,16 @@ groups:
         expr: firn_tls_certificate_remaining_seconds < 7 * 86400
         labels: {severity: warning}
         annotations: {summary: "the certificate of listener {{ $labels.listener }} of {{ $labels.instance }} expires in less than a week"}
+      - alert: FirnLinkNotCopying
+        expr: max by (link, state) (firn_link_state{state=~"stopped|waiting"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} topics of link {{ $labels.link }} are {{ $labels.state }}"}
+      - alert: FirnLinkFallsBehindRetention
+        expr: max by (link) (firn_link_retention_used_ratio) > 0.5
+        labels: {severity: critical}
+        annotations: {summary: "link {{ $labels.link }} has been behind for over half of its source's retention"}
+      - alert: FirnLinkSourceStillWritten
+        expr: max by (link) (firn_link_records_after_promotion) > 0
+        labels: {severity: warning}
+        annotations: {summary: "the source of link {{ $labels.link }} has accepted {{ $value }} records since the promotion"}

@@ -17,6 +17,7 @@ export const titles = {
   schemas: "Schemas",
   history: "Tiered storage",
   restore: "Restore",
+  links: "Links",
   access: "Access",
 };
 

@@ -43,6 +43,12 @@ export function Topic({ name, tab }: { name: string; tab?: string }) {
                 {topic.source.cluster}.
               </Note>
             )}
+            {topic.summary.link && (
+              <Note>
+                This topic is a copy by <a href={href(["links", topic.summary.link])}>link {topic.summary.link}</a>.
+                Producers wait until it is promoted.
+              </Note>
+            )}
             {topic.table && <IcebergTable table={topic.table} />}
             <Tabs path={["topics", name]} names={tabs} chosen={chosen} />
             <Tab topic={topic} chosen={chosen} />

@@ -71,6 +71,7 @@ export function Traits({ topic }: { topic: view.TopicRow }) {
     <span class="traits">
       {topic.offline > 0 && <Badge tone="bad">{counted(topic.offline, "partition")} offline</Badge>}
       {topic.internal && <Badge>internal</Badge>}
+      {topic.link && <Badge>linked</Badge>}
       {topic.attached ? <Badge>attached</Badge> : topic.tiered && <Badge>tiered</Badge>}
       {topic.compacted && <Badge>compacted</Badge>}
     </span>

@@ -56,7 +56,7 @@ func (p clientProperties) login(jaasFile string) (*Login, error) {
 		return p.tokenLogin(entry.Options)
 	default:
 		return nil, fmt.Errorf("sasl.mechanism is %q: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
-			p["sasl.mechanism"])
+			p.keyword("sasl.mechanism"))
 	}
 	if user == "" || password == "" {
 		return nil, fmt.Errorf("%s requires a user name and a password: set username and password in sasl.jaas.config, or "+

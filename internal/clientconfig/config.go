@@ -31,6 +31,19 @@ func Load(file string, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	return configOf(written, environ, jaas.FileIn(environ))
+}
+
+// LoadFile reads only a properties file. The environment serves its config providers, and adds no credentials.
+func LoadFile(file string, environ []string) (*Config, error) {
+	written, err := readProperties(file, nil)
+	if err != nil {
+		return nil, err
+	}
+	return configOf(written, environ, "")
+}
+
+func configOf(written clientProperties, environ []string, jaasFile string) (*Config, error) {
 	p, err := written.resolve(environ, used)
 	if err != nil {
 		return nil, err
@@ -48,7 +61,7 @@ func Load(file string, environ []string) (*Config, error) {
 		cfg.TLS, cfg.Warnings = store.Client(), store.Warnings()
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		if cfg.Login, err = p.login(jaas.FileIn(environ)); err != nil {
+		if cfg.Login, err = p.login(jaasFile); err != nil {
 			return nil, err
 		}
 	}
@@ -81,7 +94,16 @@ func (p clientProperties) protocol() (string, error) {
 		}
 		return "PLAINTEXT", nil
 	}
-	return "", fmt.Errorf("security.protocol is %q: use %s, without quotes", p["security.protocol"], known)
+	return "", fmt.Errorf("security.protocol is %q: use %s, without quotes", p.keyword("security.protocol"), known)
+}
+
+// keyword returns a value for an error message. It stops at "=", since a missing line break may have joined a password
+// to it.
+func (p clientProperties) keyword(name string) string {
+	if before, _, joined := strings.Cut(p[name], "="); joined {
+		return before + "=…"
+	}
+	return p[name]
 }
 
 // tls makes the configuration of TLS. What librdkafka has as three pieces of PEM is given Java's names first.

@@ -1,0 +1,140 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/link"
+)
+
+const (
+	// maxPromoteTimeout and promoteGrace bound a promotion, and its last attempt after the timeout.
+	maxPromoteTimeout, promoteGrace = 30 * time.Minute, 2 * time.Minute
+	// maxNamed bounds the topics in a sentence or an audit line.
+	maxNamed = 10
+)
+
+func readChange(r *http.Request) (link.Change, error) {
+	var request view.LinkChange
+	if err := call.Read(r, &request); err != nil {
+		return link.Change{}, err
+	}
+	if request.TimeoutMs < 0 || request.TimeoutMs > maxPromoteTimeout.Milliseconds() {
+		return link.Change{}, call.Refuse(http.StatusBadRequest, "the timeout must be between 0 and %v: to wait longer, "+
+			"run `firn link status --wait` first", maxPromoteTimeout)
+	}
+	return link.Change{
+		Link: r.PathValue("name"), Topics: request.Topics, Timeout: time.Duration(request.TimeoutMs) * time.Millisecond,
+		Now: request.Now, CopyAnew: request.CopyAnew, Discard: request.Discard,
+	}, nil
+}
+
+// awaitChange lets the caller's next request to this node see a change. The change is stored even if that fails.
+func (a *API) awaitChange(r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), monitorTimeout)
+	defer cancel()
+	_ = a.Metadata.CatchUp(ctx)
+}
+
+// servePromote extends the listener's time limit for a response.
+func (a *API) servePromote(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(maxPromoteTimeout + 2*promoteGrace))
+	return call.UntimedJSON(a.promote)(w, r, c)
+}
+
+func (a *API) promote(r *http.Request, c *call.Caller) (view.LinkPromotion, error) {
+	change, err := readChange(r)
+	if err != nil {
+		return view.LinkPromotion{}, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(change.Timeout, link.DefaultTimeout)+promoteGrace)
+	defer cancel()
+	result, err := a.client().Promote(ctx, change)
+	if err != nil {
+		return view.LinkPromotion{}, rejection(err)
+	}
+	c.Audit("link promoted", "link", change.Link, "topics", named(result.Topics), "now", change.Now,
+		"incomplete_partitions", len(result.Missing), "ended_transactions", len(result.Transactions))
+	a.awaitChange(r)
+	shown := view.LinkPromotion{
+		Topics: append([]string{}, result.Topics...), Missing: []view.LinkRange{}, Transactions: []view.LinkTransaction{},
+		Warnings: []string{},
+	}
+	for _, m := range result.Missing {
+		shown.Missing = append(shown.Missing,
+			view.LinkRange{Topic: m.Topic, Partition: m.Partition, StartOffset: m.Start, EndOffset: m.End})
+	}
+	for _, t := range result.Transactions {
+		ended := describeTransaction(t)
+		if ended.Outcome = "aborted"; t.Committed {
+			ended.Outcome = "committed"
+		}
+		shown.Transactions = append(shown.Transactions, ended)
+	}
+	for _, warning := range result.Warnings {
+		shown.Warnings = append(shown.Warnings, withoutCode(warning))
+	}
+	return shown, nil
+}
+
+func (a *API) pause(r *http.Request, c *call.Caller) (view.Done, error) {
+	change, err := readChange(r)
+	if err != nil {
+		return view.Done{}, err
+	}
+	topics, err := a.client().Pause(r.Context(), change)
+	if err != nil {
+		return view.Done{}, rejection(err)
+	}
+	c.Audit("link paused", "link", change.Link, "topics", named(topics))
+	a.awaitChange(r)
+	return call.Done("Paused %s of link %s.", named(topics), change.Link)
+}
+
+func (a *API) resume(r *http.Request, c *call.Caller) (view.Done, error) {
+	change, err := readChange(r)
+	if err != nil {
+		return view.Done{}, err
+	}
+	topics, err := a.client().Resume(r.Context(), change)
+	if err != nil {
+		return view.Done{}, rejection(err)
+	}
+	c.Audit("link resumed", "link", change.Link, "topics", named(topics), "copy_anew", change.CopyAnew,
+		"discard", change.Discard)
+	a.awaitChange(r)
+	return call.Done("Resumed %s of link %s.", named(topics), change.Link)
+}
+
+func (a *API) remove(r *http.Request, c *call.Caller) (view.Done, error) {
+	name := r.PathValue("name")
+	closed, err := a.client().Delete(r.Context(), name)
+	if err != nil {
+		return view.Done{}, rejection(err)
+	}
+	c.Audit("link deleted", "link", name)
+	a.awaitChange(r)
+	if len(closed) == 0 {
+		return call.Done("Deleted link %s.", name)
+	}
+	return call.Done("Deleted link %s, and left %s read-only. Create a link to continue copying, or run `firn link "+
+		"promote %[1]s --now` to allow writes.", name, named(closed))
+}
+
+func named(topics []string) string {
+	switch {
+	case len(topics) == 0:
+		return "no topics"
+	case len(topics) == 1:
+		return "topic " + topics[0]
+	case len(topics) > maxNamed:
+		return fmt.Sprintf("topics %s and %d more", strings.Join(topics[:maxNamed], ", "), len(topics)-maxNamed)
+	}
+	return "topics " + strings.Join(topics, ", ")
+}

@@ -1,0 +1,144 @@
+package links
+
+import (
+	"context"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// statusTimeout and monitorTimeout outlast the controller's wait for a broker that does not respond. The second is
+	// below Prometheus' default timeout for a scrape.
+	statusTimeout, monitorTimeout = 15 * time.Second, 5 * time.Second
+)
+
+func sightOf(c *call.Caller) health.Sight {
+	return health.Sight{Topic: c.SeesTopic, Group: c.SeesGroup}
+}
+
+// Describe returns all links with all their topics and groups, for health and metrics.
+func (a *API) Describe(ctx context.Context) []view.Link {
+	all := func(string) bool { return true }
+	return a.describeAll(ctx, monitorTimeout, health.Sight{Topic: all, Group: all})
+}
+
+func (a *API) describeAll(ctx context.Context, timeout time.Duration, sees health.Sight) []view.Link {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	statuses, err := a.client().Status(ctx)
+	img, all := a.Metadata.Image(), []view.Link{}
+	if err != nil {
+		statuses = withoutController(img, err)
+	}
+	for i := range statuses {
+		all = append(all, describe(img, &statuses[i], sees))
+	}
+	return all
+}
+
+// withoutController returns what this node's metadata says about the links.
+func withoutController(img *image.Image, cause error) (all []link.Status) {
+	unknown := link.Progress{RecordsBehind: -1, SecondsBehind: -1, BytesPerSecond: -1, SecondsLeft: -1}
+	for _, stored := range img.Links() {
+		status := link.Status{
+			Link: *stored, State: view.LinkUnknown, Error: "failed to reach the controller: " + cause.Error(), Progress: unknown,
+		}
+		for _, heading := range img.LinkTopics(stored.Name) {
+			topic, _ := img.TopicByID(heading.ID)
+			status.Topics = append(status.Topics, link.TopicStatus{
+				Topic: topic.Name, State: view.LinkUnknown, Partitions: len(topic.Partitions), Progress: unknown,
+				SourceRetentionMs: -1,
+			})
+		}
+		all = append(all, status)
+	}
+	return all
+}
+
+func describe(img *image.Image, s *link.Status, sees health.Sight) view.Link {
+	return view.Link{
+		Name: s.Link.Name, Source: s.Link.SourceCluster, Options: optionsOf(&s.Link), State: string(s.State),
+		Reason: withoutCode(s.Error), Progress: view.LinkProgress(s.Progress), ContactAt: s.ContactAt,
+		ThrottledMs: s.Throttled.Milliseconds(),
+		Topics: visible(s.Topics, func(t link.TopicStatus) (view.LinkTopic, bool) {
+			return view.LinkTopic{
+				Topic: t.Topic, State: string(t.State), Reason: withoutCode(t.Reason), Advice: advice(img, &t),
+				Partitions: t.Partitions, Progress: view.LinkProgress(t.Progress), SourceRetentionMs: t.SourceRetentionMs,
+				WrittenAtSource: t.WrittenAtSource,
+			}, sees.Topic(t.Topic)
+		}),
+		Skipped: visible(s.Skipped, func(t link.Skipped) (view.LinkSkipped, bool) {
+			return view.LinkSkipped{Topic: t.Topic, Reason: withoutCode(t.Reason), Deliberate: t.Deliberate}, sees.Topic(t.Topic)
+		}),
+		Groups: visible(s.Groups, func(g link.Group) (view.LinkGroup, bool) {
+			return view.LinkGroup{Group: g.Group, Active: sideOf(g)}, sees.Group(g.Group)
+		}),
+		Transactions: visible(s.Transactions, func(t link.Transaction) (view.LinkTransaction, bool) {
+			return describeTransaction(t), sees.Topic(t.Topic)
+		}),
+		Events: visible(s.Events, func(e link.Event) (view.LinkEvent, bool) {
+			return view.LinkEvent{
+				Kind: e.Kind, Topic: e.Topic, Partition: e.Partition, StartOffset: e.Start, EndOffset: e.End, At: e.At,
+			}, sees.Topic(e.Topic)
+		}),
+		Warnings: visible(s.Warnings, func(w link.Warning) (string, bool) {
+			if w.Topic == "" {
+				return withoutCode(w.Text), true
+			}
+			return "topic " + w.Topic + ": " + withoutCode(w.Text), sees.Topic(w.Topic)
+		}),
+	}
+}
+
+// visible converts the items that the caller may see. The result is never nil.
+func visible[T, V any](items []T, convert func(T) (shown V, allowed bool)) []V {
+	all := []V{}
+	for _, item := range items {
+		if shown, allowed := convert(item); allowed {
+			all = append(all, shown)
+		}
+	}
+	return all
+}
+
+func sideOf(g link.Group) string {
+	switch {
+	case !g.Here && !g.ActiveHere:
+		return view.LinkGroupAtSource
+	case g.ActiveAtSource:
+		return view.LinkGroupOnBoth
+	}
+	return view.LinkGroupHere
+}
+
+func describeTransaction(t link.Transaction) view.LinkTransaction {
+	return view.LinkTransaction{
+		Topic: t.Topic, Partition: t.Partition, ProducerID: t.ProducerID, Offset: t.FirstOffset, WrittenAt: t.Timestamp,
+	}
+}
+
+// advice says what to do about a stopped topic.
+func advice(img *image.Image, t *link.TopicStatus) string {
+	topic, _ := img.Heading(t.Topic)
+	if t.State != link.Stopped || topic.Link == nil {
+		return ""
+	}
+	arguments := topic.Link.Name + " " + topic.Name
+	keep := "To keep the copy and open it for writes, run `firn link promote " + arguments + " --now`."
+	switch {
+	case t.Stop == image.StopCorrupt:
+		return "Elect a healthy replica at the source, then run `firn link resume " + arguments + "`. " + keep
+	case t.Stop == image.StopRenamed || t.Stop == image.StopLinkDeleted || topic.CheckCopyAgain() != nil:
+		return keep
+	case t.Stop == image.StopGone:
+		return keep + " If the source has a new topic of this name, `firn link resume " + arguments +
+			" --copy-anew` replaces the copy. Otherwise you can delete it."
+	}
+	return "To replace the copy, run `firn link resume " + arguments + " --copy-anew`. Its groups then return to " +
+		"their offsets at the source. " + keep
+}

@@ -1,0 +1,119 @@
+package links
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/check"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Metadata is the metastore.
+type Metadata interface {
+	link.Controller
+	CatchUp(ctx context.Context) error
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// API serves view.PathLinks.
+type API struct {
+	Metadata Metadata
+	// Check examines the source of a link, which need not exist yet.
+	Check func(context.Context, *image.Link) check.Report
+}
+
+// Routes returns its routes.
+func (a *API) Routes() []call.Route {
+	const one = view.PathLinks + "/{name}"
+	change := func(pattern string, handler call.Handler, description string) call.Route {
+		return call.Route{Pattern: pattern, Permission: call.AlterCluster, Handler: handler, Description: description}
+	}
+	return []call.Route{
+		{
+			Pattern: "GET " + view.PathLinks, Permission: call.DescribeCluster, Handler: call.JSON(a.list),
+			Description: "Returns the [Links]. See [cluster links](../guides/links.md).",
+		},
+		{
+			Pattern: "GET " + one, Permission: call.DescribeCluster, Handler: call.JSON(a.get),
+			Description: "Returns a [Link].",
+		},
+		change("POST "+one, slow(a.create), "Takes [LinkOptions], and returns the new [Link] once its topics exist."),
+		change("DELETE "+one, call.JSON(a.remove), "Deletes a link. Topics that were not promoted stay read-only."),
+		change("POST "+one+"/check", slow(a.check), "Takes the [LinkOptions] of a new link, or `{}` for an existing one, "+
+			"and returns a [LinkCheck]. It changes nothing, but connects to the source."),
+		change("POST "+one+"/promote", a.servePromote,
+			"Takes a [LinkChange], and returns a [LinkPromotion] once the topics are open."),
+		change("POST "+one+"/pause", slow(a.pause), "Takes a [LinkChange], and pauses copying."),
+		change("POST "+one+"/resume", slow(a.resume), "Takes a [LinkChange], and resumes copying."),
+		change("POST "+one+"/users", call.JSON(a.users), "Takes [LinkUsers], and returns [LinkUserResults]."),
+	}
+}
+
+func (a *API) client() link.Client { return link.Client{Controller: a.Metadata} }
+
+// slow is call.JSON for a request that waits for the source.
+func slow[T any](handle func(*http.Request, *call.Caller) (T, error)) call.Handler {
+	return call.UntimedJSON(func(r *http.Request, c *call.Caller) (T, error) {
+		ctx, cancel := context.WithTimeout(r.Context(), sourceTimeout)
+		defer cancel()
+		return handle(r.WithContext(ctx), c)
+	})
+}
+
+func (a *API) list(r *http.Request, c *call.Caller) (view.Links, error) {
+	all := a.describeAll(r.Context(), statusTimeout, sightOf(c))
+	return view.Links{Links: all, Change: c.Change(access.Alter, acl.Cluster())}, nil
+}
+
+func (a *API) get(r *http.Request, c *call.Caller) (view.Link, error) {
+	name := r.PathValue("name")
+	if _, found := a.Metadata.Image().Link(name); !found { // another node may just have created it
+		if _, err := a.stored(r); err != nil {
+			return view.Link{}, err
+		}
+	}
+	all := a.describeAll(r.Context(), statusTimeout, sightOf(c))
+	if i := slices.IndexFunc(all, func(l view.Link) bool { return l.Name == name }); i >= 0 {
+		return all[i], nil
+	}
+	return view.Link{}, notFound(name)
+}
+
+// stored brings the node's metadata up to date, and returns the link that a request names.
+func (a *API) stored(r *http.Request) (*image.Link, error) {
+	if err := a.Metadata.CatchUp(r.Context()); err != nil {
+		return nil, fmt.Errorf("failed to reach the controller: %w", err)
+	}
+	if stored, found := a.Metadata.Image().Link(r.PathValue("name")); found {
+		return stored, nil
+	}
+	return nil, notFound(r.PathValue("name"))
+}
+
+func notFound(name string) error {
+	return call.Refuse(http.StatusNotFound, "link %.100q does not exist: `firn link status` lists the links", name)
+}
+
+func rejection(err error) error {
+	return call.Refuse(call.StatusOf(err), "%s", withoutCode(err.Error()))
+}
+
+// withoutCode removes Kafka's descriptions of the codes that only classify an error.
+func withoutCode(text string) string {
+	for _, code := range []kafka.Errno{
+		kafka.InvalidRequest, kafka.ResourceNotFound, kafka.PolicyViolation, kafka.UnsupportedVersion,
+	} {
+		text = strings.ReplaceAll(text, ": "+code.Error(), "")
+	}
+	return text
+}

@@ -1,0 +1,105 @@
+package links
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// credentialsPerCommand keeps a command of the metadata log small.
+const credentialsPerCommand = 500
+
+func mechanisms() []access.Mechanism {
+	return []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
+}
+
+// users stores credentials directly, because Kafka's request takes a salted password, which no cluster keeps.
+func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults, err error) {
+	var request view.LinkUsers
+	if err := call.Read(r, &request); err != nil {
+		return shown, err
+	}
+	link, err := a.stored(r)
+	if err != nil {
+		return shown, err
+	}
+	changed, shown, err := planUsers(a.Metadata.Image(), request)
+	if err != nil {
+		return shown, call.Refuse(http.StatusBadRequest, "no user was added: %w", err)
+	}
+	for chunk := range slices.Chunk(changed, credentialsPerCommand) {
+		if _, err := a.Metadata.Propose(r.Context(), command.AlterCredentials{Set: chunk}); err != nil {
+			return shown, fmt.Errorf("failed to store some of the users: %w", err)
+		}
+		for _, credential := range chunk {
+			c.Audit("user set", "user", credential.User, "mechanism", credential.Mechanism.String(), "link", link.Name)
+		}
+	}
+	return shown, nil
+}
+
+// planUsers returns the credentials to store. A user with another password here may be another person, so it does not
+// get the source's password for a second mechanism either.
+func planUsers(img *image.Image, request view.LinkUsers) (changed []access.Credential, shown view.LinkUserResults,
+	err error,
+) {
+	credentials, wanted := []access.Credential{}, map[access.CredentialID]access.Credential{}
+	for _, given := range request.Credentials {
+		credential, err := decodeCredential(given)
+		if _, twice := wanted[credential.ID()]; twice && err == nil {
+			err = errors.New("it appears twice")
+		}
+		if err != nil {
+			return nil, shown, fmt.Errorf("user %.100q: %w", given.User, err)
+		}
+		credentials, wanted[credential.ID()] = append(credentials, credential), credential
+	}
+	shown.Users = []view.LinkUserResult{}
+	for _, credential := range credentials {
+		differs := func(mechanism access.Mechanism) bool {
+			stored, found := img.Credential(credential.User, mechanism)
+			return found && !reflect.DeepEqual(stored, wanted[stored.ID()])
+		}
+		result := view.LinkUserResult{User: credential.User, Mechanism: credential.Mechanism.String()}
+		switch _, found := img.Credential(credential.User, credential.Mechanism); {
+		case found && !differs(credential.Mechanism):
+			result.Result = view.LinkUserUnchanged
+		case !request.Replace && slices.ContainsFunc(mechanisms(), differs):
+			result.Result = view.LinkUserSkipped
+		case found:
+			result.Result, changed = view.LinkUserReplaced, append(changed, credential)
+		default:
+			result.Result, changed = view.LinkUserAdded, append(changed, credential)
+		}
+		shown.Users = append(shown.Users, result)
+	}
+	return changed, shown, nil
+}
+
+func decodeCredential(given view.LinkCredential) (access.Credential, error) {
+	mechanism, err := access.ParseName(given.Mechanism, mechanisms())
+	decode := func(text string) []byte {
+		data, invalid := base64.StdEncoding.DecodeString(text)
+		if invalid != nil {
+			err = errors.New("the salt and the keys must be in base64")
+		}
+		return data
+	}
+	credential := access.Credential{
+		User: given.User, Mechanism: mechanism, Iterations: given.Iterations, Salt: decode(given.Salt),
+		StoredKey: decode(given.StoredKey), ServerKey: decode(given.ServerKey),
+	}
+	if err != nil {
+		return credential, err
+	}
+	return credential, credential.Validate()
+}

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// LinkedTopics gives the topics of links the checks and defaults of clients' topics. It changes nothing itself.
+type LinkedTopics struct{ Handlers *Handlers }
+
+// New plans a topic with the default replication factor, or with the given one if that is higher and possible. It
+// also returns the image in which to plan the next topic.
+func (l LinkedTopics) New(img *image.Image, name string, configs map[string]string, partitions int32, replicas int) (
+	topic command.NewTopic, next *image.Image, err error,
+) {
+	h := l.Handlers
+	topic = command.NewTopic{ID: kafka.NewUUID(), Name: name, Configs: map[string]string{}}
+	maps.Copy(topic.Configs, configs)
+	if err := h.checkTopicChange(img, nil, topic.Configs); err != nil {
+		return topic, img, err
+	}
+	h.tierNewTopic(img, topic.Configs)
+	possible := 0
+	for _, broker := range img.Brokers {
+		if !img.AllCordoned(broker) {
+			possible++
+		}
+	}
+	wanted := max(agreed(h, "default.replication.factor", h.options.DefaultReplicationFactor),
+		int16(min(replicas, possible)))
+	if int(wanted) > possible {
+		topic.ReplicationFactor, wanted = wanted, int16(possible)
+	}
+	if topic.Partitions, err = h.options.Placement.Place(img, 0, partitions, wanted); err != nil {
+		return topic, img, err
+	}
+	return topic, withNewTopic(img, &topic), nil
+}
+
+// Check checks a change of a topic's overrides.
+func (l LinkedTopics) Check(img *image.Image, before, after map[string]string) error {
+	return l.Handlers.checkTopicChange(img, before, after)
+}
+
+// Deletion plans the deletion of a topic.
+func (l LinkedTopics) Deletion(img *image.Image, topic *image.Topic) (command.DeleteTopic, error) {
+	if h := l.Handlers; !agreed(h, "delete.topic.enable", h.options.DeleteTopicEnable) {
+		return command.DeleteTopic{}, fmt.Errorf("topic deletion is disabled (delete.topic.enable=false): %w",
+			kafka.PolicyViolation)
+	}
+	return l.Handlers.planDeletion(img, topic)
+}

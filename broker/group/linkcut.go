@@ -1,0 +1,96 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/broker/group/share"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+func (p LinkedPartition) promoted() bool { return !p.Linked && p.PromotedAt > 0 }
+
+// limit moves an offset of the source's log back to the cut. Beyond it, the offsets here belong to other records.
+func (p LinkedPartition) limit(group string, offset int64) int64 {
+	if !p.promoted() || kafka.IsImportPosition(group) {
+		return offset
+	}
+	return min(offset, p.CutOffset)
+}
+
+// cutState is limit for a share group. A state that a leader has opened is cut by its leader epoch.
+func (p LinkedPartition) cutState(state sharestate.State) sharestate.State {
+	if !p.promoted() || state.LeaderEpoch >= kafka.NoLeaderEpoch {
+		return state
+	}
+	return state.Cut(p.CutOffset)
+}
+
+// cutOffset adapts a stored offset to the partition's last promotion, and reports whether it has to be stored again.
+func (p LinkedPartition) cutOffset(group string, value *kmsg.OffsetCommitValue) (changed bool) {
+	epoch, offset := kafka.LeaderEpoch(value.LeaderEpoch), value.Offset
+	earlier := p.promoted() && value.CommitTimestamp <= p.PromotedAt
+	switch {
+	case p.PromotedAt == 0:
+	case p.Linked && epoch >= p.CutEpoch && offset > p.CutOffset: // a resume has discarded these records
+		offset = p.CutOffset
+	case epoch < kafka.NoLeaderEpoch || earlier && epoch < p.CutEpoch:
+		offset = p.limit(group, offset)
+	}
+	// A consumer ignores metadata whose leader epoch is below its own.
+	if changed = offset != value.Offset; changed || p.Linked && epoch > p.LeaderEpoch {
+		value.Offset, value.LeaderEpoch = offset, min(value.LeaderEpoch, int32(kafka.NoLeaderEpoch))
+	}
+	return changed || earlier
+}
+
+// heldByLink reports whether an offset must not expire: the source's older one would replace it, or the retention has
+// restarted at a promotion.
+func (c *Coordinator) heldByLink(key records.Key, now time.Time) bool {
+	p := c.linked(key.Topic, key.Partition)
+	return p.Linked && c.options.Links.Retains(key.Group, key.Topic) ||
+		p.promoted() && now.Sub(time.UnixMilli(p.PromotedAt)) < c.options.Config.OffsetsRetention
+}
+
+// StoreCuts stores a group's offsets as promotions have changed them, with a new time. They are then independent of the
+// link, which may be deleted.
+func (c Copy) StoreCuts(ctx context.Context) error {
+	return c.coordinator.step(ctx, c.shard, c.group, func(r *registry, s *slot) error {
+		if group, isShare := s.group.(*share.Group); isShare {
+			return c.storeCutStates(r, s, group)
+		}
+		var list []coordinator.Record
+		err := r.eachOffset(c.group, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
+			// A newer record would win over an open transaction's offset.
+			if _, appended := s.appended[string(encoded)]; appended || r.shard.Staged(encoded) {
+				return nil
+			}
+			if p := c.coordinator.linked(key.Topic, key.Partition); !c.coordinator.orphaned(key, value.TopicID) &&
+				p.cutOffset(c.group, value) {
+				value = c.coordinator.clamp(key, value)
+				value.CommitTimestamp = max(c.coordinator.options.Now().UnixMilli(), p.PromotedAt+1)
+				list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
+			}
+			return nil
+		})
+		return errors.Join(err, r.appendRecords(s, list))
+	})
+}
+
+func (c Copy) storeCutStates(r *registry, s *slot, group *share.Group) error {
+	updates := share.Updates{}
+	err := c.coordinator.eachShareState(c.shard, records.GroupPrefix(records.ShareState, c.group), func(one Committed) {
+		tp := kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}
+		state, _ := group.State(tp)
+		if cut := c.coordinator.linked(one.Topic, one.Partition).cutState(state); cut.End() != state.End() {
+			updates[tp] = &cut
+		}
+	})
+	return errors.Join(err, r.appendSteps(s, group.Store(updates)...))
+}

@@ -1,0 +1,151 @@
+package group
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Links describes the topics that cluster links copy or have copied. No method waits.
+type Links interface {
+	// Partition returns the zero value for a partition without a link.
+	Partition(tp kafka.TopicPartition) LinkedPartition
+	// Follows reports whether a group takes offsets in a topic from a source. The topic "" stands for any.
+	Follows(group, topic string) bool
+	// Retains reports whether the source of a linked topic may still have offsets of a group.
+	Retains(group, topic string) bool
+	// LookUp reads a group's offsets at the sources, and calls then on another goroutine. An error means that the group
+	// must wait for the source. LookUp returns false, and does not call then, if too many reads are in progress.
+	LookUp(lookup Lookup, then func(context.Context, []SourceOffset, error)) bool
+}
+
+// LinkedPartition is a partition of a link.
+type LinkedPartition struct {
+	Linked      bool  // it is not promoted
+	LinkedAt    int64 // Unix milliseconds; 0 unless Linked
+	LeaderEpoch kafka.LeaderEpoch
+	// PromotedAt is the time of the last promotion in Unix milliseconds, or 0. The records from CutOffset on were then
+	// written here, with at least CutEpoch.
+	PromotedAt int64
+	CutOffset  int64
+	CutEpoch   kafka.LeaderEpoch
+}
+
+// Lookup asks for the current offsets of a group.
+type Lookup struct {
+	Group   string
+	Share   bool
+	Topics  []string // nil for all: admin tools ask so, and do not wait for a source that is down
+	HasCopy bool     // the group is known to have offsets in these topics at the source
+}
+
+// SourceOffset is a committed offset or a share group's start offset at a source.
+type SourceOffset struct {
+	kafka.TopicPartition
+	TopicID  kafka.TopicID // of the topic here
+	Offset   int64
+	Metadata string
+	Pending  bool // in a transaction, so Offset is unknown
+}
+
+func (c *Coordinator) linked(topic string, partition int32) LinkedPartition {
+	if c.options.Links == nil {
+		return LinkedPartition{}
+	}
+	return c.options.Links.Partition(kafka.TopicPartition{Topic: topic, Partition: partition})
+}
+
+func (c *Coordinator) follows(group, topic string) bool {
+	return c.options.Links != nil && c.options.Links.Follows(group, topic)
+}
+
+// fetchLinked is Fetch after a fresh copy of the offsets that still follow a source. No lock is held meanwhile.
+func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
+	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
+	copying, err := c.StartCopy(asked.Group)
+	if err != nil {
+		return coordinator.Resolved(refuse(err))
+	}
+	lookup, err := copying.lookupFor(asked)
+	if err != nil {
+		return coordinator.Resolved(refuse(err))
+	}
+	if asked.Topics != nil && lookup.Topics == nil {
+		return c.fetchStored(asked, requireStable)
+	}
+	answer := coordinator.NewPromise[kmsg.Response]()
+	copying.claim = lookup.Topics
+	started := c.options.Links.LookUp(lookup, func(ctx context.Context, offsets []SourceOffset, err error) {
+		var pending []SourceOffset
+		if err == nil {
+			pending, err = copying.Store(ctx, offsets)
+		}
+		// A client that does not ask for stable offsets may not know UNSTABLE_OFFSET_COMMIT.
+		if asked.Topics != nil && (err != nil || len(pending) > 0 && !requireStable) {
+			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
+			return
+		}
+		stored := c.fetchStored(asked, requireStable)
+		select {
+		case <-ctx.Done():
+			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
+		case <-stored.Done():
+			if requireStable {
+				markPending(stored.Value().(*kmsg.OffsetFetchResponse), pending)
+			}
+			answer.Resolve(stored.Value())
+		}
+	})
+	switch {
+	case started:
+		return answer
+	case asked.Topics == nil:
+		return c.fetchStored(asked, requireStable)
+	}
+	return coordinator.Resolved(refuse(kafka.CoordinatorLoadInProgress))
+}
+
+// lookupFor selects the requested topics in which the group still follows a source.
+func (c Copy) lookupFor(asked *kmsg.OffsetFetchRequestGroup) (Lookup, error) {
+	lookup := Lookup{Group: c.group}
+	c.shard.Lock()
+	defer c.shard.Unlock()
+	if err := c.shard.Serving(); err != nil {
+		return lookup, err
+	}
+	for _, topic := range asked.Topics {
+		if topic.Topic == "" || !c.coordinator.follows(c.group, topic.Topic) {
+			continue
+		}
+		stored, err := c.stored(topic.Topic)
+		if err != nil {
+			return lookup, err
+		}
+		if !stored.owned && (len(stored.offsets) > 0 || c.coordinator.linked(topic.Topic, 0).Linked) {
+			lookup.Topics, lookup.HasCopy = append(lookup.Topics, topic.Topic), lookup.HasCopy || len(stored.offsets) > 0
+		}
+	}
+	slices.Sort(lookup.Topics)
+	lookup.Topics = slices.Compact(lookup.Topics)
+	return lookup, nil
+}
+
+// markPending withholds the whole topic: a commit in its other partitions would end the copy of the pending one.
+func markPending(response *kmsg.OffsetFetchResponse, pending []SourceOffset) {
+	topics := map[string]bool{}
+	for _, one := range pending {
+		topics[one.Topic] = true
+	}
+	for _, topic := range response.Groups[0].Topics {
+		for i, p := range topic.Partitions {
+			if topics[topic.Topic] {
+				topic.Partitions[i] = NoOffset(p.Partition)
+				topic.Partitions[i].ErrorCode = int16(kafka.UnstableOffsetCommit)
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/share"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+// followsSource reports whether a state may take its start offset from a source: it was neither opened nor reset here.
+func (p LinkedPartition) followsSource(state sharestate.State) bool {
+	return state.LeaderEpoch == sharestate.Copied ||
+		p.Linked && state.LeaderEpoch == kafka.NoLeaderEpoch && state.Start == sharestate.Undecided
+}
+
+// openState hands a state to a leader. If the source must be asked first, it adds the topic to the lookup and has the
+// leader try again: a response that waited would delay other groups on the connection between the brokers.
+func (t turn) openState(state sharestate.State, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, log sharestate.Log,
+	lookup *Lookup,
+) (sharestate.State, error) {
+	c := t.coordinator
+	topic, _ := c.options.Cluster.Topics().WithID(tp.ID)
+	switch p := c.linked(topic.Name, tp.Partition); {
+	case p.followsSource(state) && topic.Name != "" && c.follows(t.slot.id, topic.Name):
+		lookup.Topics, lookup.HasCopy = append(lookup.Topics, topic.Name), lookup.HasCopy || state.Start >= 0
+		return state, fmt.Errorf("the start offset is being read at the link's source: %w", kafka.CoordinatorLoadInProgress)
+	case !p.Linked:
+		return p.cutState(state).Open(epoch, log)
+	case len(state.Lineage) == 0 && state.End() > log.End:
+		return state, fmt.Errorf("the link has not reached offset %d yet: %w", state.End(), kafka.CoordinatorLoadInProgress)
+	}
+	return state.OpenLinked(epoch, log)
+}
+
+// claimStarts starts a lookup whose results stop following the source. The leader's next attempt repeats a failed one.
+func (t turn) claimStarts(lookup Lookup) {
+	if len(lookup.Topics) == 0 {
+		return
+	}
+	slices.Sort(lookup.Topics)
+	lookup.Topics = slices.Compact(lookup.Topics)
+	copying := Copy{t.coordinator, t.shard, t.slot.id, t.shard.End(), lookup.Topics}
+	t.coordinator.options.Links.LookUp(lookup, func(ctx context.Context, starts []SourceOffset, err error) {
+		if err == nil {
+			_ = copying.StoreStarts(ctx, starts)
+		}
+	})
+}
+
+// StoreStarts is Store for a share group, which it creates if necessary.
+func (c Copy) StoreStarts(ctx context.Context, starts []SourceOffset) error {
+	return c.coordinator.step(ctx, c.shard, c.group, func(r *registry, s *slot) error {
+		group, isShare := s.group.(*share.Group)
+		if s.group == nil {
+			group = c.coordinator.newShareGroup(c.group)
+		} else if !isShare {
+			return nil // the name is in use here
+		}
+		updates := share.Updates{}
+		for topic, starts := range c.byTopic(starts) {
+			maps.Copy(updates, c.planStarts(group, topic, starts, r.stateEpoch()))
+		}
+		steps := group.Store(updates)
+		if s.group == nil && len(steps) > 0 {
+			steps = slices.Insert(steps, 0, machine.Step{Records: []coordinator.Record{group.Record()}, Successor: group})
+		}
+		return r.appendSteps(s, steps...)
+	})
+}
+
+func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset, stateEpoch int32) share.Updates {
+	topic, _ := c.coordinator.options.Cluster.Topics().Named(name)
+	updates, atSource, mark := share.Updates{}, map[kafka.TopicIDPartition]int64{}, sharestate.Copied
+	for _, one := range starts {
+		atSource[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}] = one.Offset
+	}
+	if _, awaited := slices.BinarySearch(c.claim, name); awaited {
+		mark = sharestate.Claimed
+	}
+	_, started := group.State(kafka.TopicIDPartition{ID: topic.ID})
+	for partition := range topic.Partitions {
+		tp, p := kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, c.coordinator.linked(name, partition)
+		before, found := group.State(tp)
+		if found && !p.followsSource(before) || !found && !p.Linked {
+			continue
+		}
+		if !found && !started { // a partition that was added later starts at 0
+			before.Start = sharestate.Undecided
+		}
+		next := sharestate.State{Epoch: stateEpoch, LeaderEpoch: mark, Start: before.Start}
+		if start, known := atSource[tp]; known {
+			next.Start = p.limit(c.group, start)
+		}
+		if next.Start != before.Start || mark != before.LeaderEpoch {
+			updates[tp] = &next
+		}
+	}
+	return updates
+}

@@ -1,0 +1,197 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// CopiesChanged has a token when TakeCopies has something.
+func (m *Manager) CopiesChanged() <-chan struct{} { return m.copies.signal }
+
+// TakeCopies returns the partitions whose Copy may have changed since they were last taken.
+func (m *Manager) TakeCopies() []*Partition {
+	m.copies.mu.Lock()
+	defer m.copies.mu.Unlock()
+	changed := m.copies.changed
+	m.copies.changed = nil
+	return changed
+}
+
+// Copy is a partition that its leader copies from the source of a link, within one leader epoch.
+type Copy struct {
+	*Partition
+	Epoch kafka.LeaderEpoch
+	Link  *image.TopicLink
+	// Local is the log, for reading.
+	Local *storage.Log
+}
+
+// Copy returns false unless this broker leads the partition and its link is copying.
+func (p *Partition) Copy() (Copy, bool) {
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	return Copy{p, state.epoch, state.link, log}, err == nil && state.link.Is(image.LinkCopying)
+}
+
+// Append appends batches of the source unchanged, as storage.Log.AppendFetched does. sourceEnd is the source's high
+// watermark: a copy that is far below it is background work.
+func (c Copy) Append(records []byte, sourceEnd int64) error {
+	log, state, err := c.leading(c.Epoch)
+	if err != nil {
+		return err
+	}
+	if log.EndOffset() < state.hiddenEnd() {
+		return c.errAppendHidden()
+	}
+	err = c.appendFetched(log, c.Epoch, Fetched{Records: records, HighWatermark: sourceEnd})
+	if state.followers != nil {
+		c.wake(replicas)
+	}
+	if !c.groupCommit() {
+		c.advance()
+	} else if c.awaited() {
+		log.RequestFlush()
+	}
+	return err
+}
+
+// SetSourceEnd notes the source's current leader epoch and high watermark, or nil if they are unknown.
+func (c Copy) SetSourceEnd(end *storage.EpochEndOffset) { c.sourceEnd.Store(end) }
+
+// LastCut returns the result of the partition's last promotion, if it was resumed after one.
+func (c Copy) LastCut() (image.LinkCut, bool) { return c.linkCut(c.state.Load()) }
+
+// PendingUploads counts the sealed segments that only wait for the bucket. Those behind an open transaction, or that a
+// setting holds back, may need more records first.
+func (c Copy) PendingUploads() (count int) {
+	cfg := c.Config()
+	if !cfg.RemoteStorageEnable || cfg.RemoteCopyDisable || cfg.RemoteCopyLagMs != 0 && cfg.RemoteCopyLagBytes != 0 {
+		return 0
+	}
+	from, stable := c.log.LogStartOffset(), c.log.LastStableOffset()
+	if tier := c.state.Load().tier; tier != nil {
+		from = max(from, tier.End)
+	}
+	for _, segment := range c.log.Segments() {
+		if segment.Sealed && segment.EndOffset > from && segment.EndOffset <= stable {
+			count++
+		}
+	}
+	return count
+}
+
+// HeaderAt returns the header of the first local batch that ends above an offset, or nil if none can be read.
+func (c Copy) HeaderAt(offset int64) record.Batch {
+	read, err := c.log.Read(storage.ReadRequest{Offset: offset, AtLeastOne: true, UpTo: c.log.EndOffset()})
+	if err != nil || read.Size == 0 {
+		return nil
+	}
+	defer read.Region.Release()
+	header := make(record.Batch, record.HeaderSize)
+	if n, _ := read.Region.ReadAt(header, 0); n < len(header) {
+		return nil
+	}
+	return header
+}
+
+// LoadHeaderAt is HeaderAt for a committed batch that may be only in the bucket.
+func (c Copy) LoadHeaderAt(ctx context.Context, offset int64) (record.Batch, error) {
+	read := Queue{c.Partition, c.Epoch}.Load(ctx, offset, record.HeaderSize, ReadUncommitted)
+	defer read.Release()
+	if read.Size() < record.HeaderSize {
+		return nil, read.Err
+	}
+	header := make(record.Batch, record.HeaderSize)
+	if copy(header, read.Data) == 0 {
+		if n, err := read.Region.ReadAt(header, 0); n < len(header) {
+			return nil, err
+		}
+	}
+	return header, nil
+}
+
+// FollowStart moves the log start offset to the source's, which is at most the high watermark. With Keep it only skips
+// offsets that never had a record here.
+func (c Copy) FollowStart(ctx context.Context, offset int64) error {
+	if first := c.HeaderAt(c.log.LogStartOffset()); first != nil && c.HiddenEnd() == 0 {
+		unused := first.BaseOffset()
+		if first.Count() == 0 {
+			unused = first.NextOffset()
+		}
+		if err := c.DropBelow(ctx, min(unused, offset)); err != nil {
+			return err
+		}
+	}
+	if err := c.CheckLeader(c.Epoch); err != nil || c.Link.Keep || offset <= c.log.ShownStartOffset() {
+		return err
+	}
+	return c.MoveLogStart(ctx, offset)
+}
+
+// DropBelow moves the log start offset without hiding the records first.
+func (c Copy) DropBelow(ctx context.Context, offset int64) error {
+	log, state, err := c.leading(c.Epoch)
+	if err != nil || offset <= log.LogStartOffset() {
+		return err
+	}
+	if offset > log.HighWatermark() {
+		return fmt.Errorf("%s is not committed up to offset %d: %w", c.topicPartition, offset, kafka.OffsetNotAvailable)
+	}
+	return c.removeBelow(ctx, log, state, offset)
+}
+
+// sourceTruncation is a truncation that waits for the next leader epoch.
+type sourceTruncation struct {
+	epoch  kafka.LeaderEpoch // in which it was decided
+	offset int64
+	done   func(removed int64)
+}
+
+// TruncateInNextEpoch has the log truncated to an offset if this broker also leads in the next leader epoch, which the
+// caller requests. The new epoch fences the uploads and reads of the old records, and makes followers and consumers
+// compare their logs. An error says why the records must stay.
+func (c Copy) TruncateInNextEpoch(offset int64, done func(removed int64)) error {
+	if err := c.checkTruncation(c.state.Load(), offset); err != nil {
+		return err
+	}
+	c.truncation.Store(&sourceTruncation{c.Epoch, offset, done})
+	return nil
+}
+
+func (p *Partition) checkTruncation(state *leadership, offset int64) error {
+	topic, _ := p.manager.newest().HeadingByID(p.id.ID) // an erasure does not change the leadership
+	switch tier := state.tier; {
+	case p.Config().Hold:
+		return errors.New("the topic is under a legal hold")
+	case topic.Link != nil && topic.Link.Erased, state.erasedBelow > 0:
+		return errors.New("the topic has an erasure")
+	case tier != nil && offset < max(tier.End, state.hiddenEnd()):
+		return errors.New("the records are already in tiered storage")
+	case offset < p.log.Cleaned(storage.LocalCopy).Offset:
+		return errors.New("compaction may have removed the records that they replaced")
+	}
+	return nil
+}
+
+// leadLinked begins a leadership without an epoch in the log. If a pending truncation is dropped, the next comparison
+// with the source finds the divergence again.
+func (p *Partition) leadLinked(previous, next *leadership) {
+	p.log.Follow(next.epoch)
+	pending := p.truncation.Swap(nil)
+	if pending == nil || previous == nil || previous.epoch != pending.epoch || !next.link.Is(image.LinkCopying) ||
+		p.checkTruncation(next, pending.offset) != nil {
+		return
+	}
+	end := p.log.EndOffset()
+	if err := p.log.TruncateAs(next.epoch, pending.offset); err != nil {
+		p.manager.options.Logger.Error("failed to truncate a linked log to match its source",
+			"partition", p.topicPartition.String(), "err", err)
+		return
+	}
+	pending.done(end - p.log.EndOffset())
+}

@@ -1,0 +1,166 @@
+package replica
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The batches of a linked partition keep the leader epochs of their source. Its log is therefore in follower mode on
+// the leader too, and elections in this cluster only fence it. See docs/internals/decisions/0050.
+
+// Linked reports whether the partition is a read-only copy of another cluster's.
+func (p *Partition) Linked() bool { return p.state.Load().linked() }
+
+// FollowsSourceStart reports whether a link moves the log start offset, instead of retention.
+func (p *Partition) FollowsSourceStart() bool {
+	state := p.state.Load()
+	return state.linked() && !state.link.Keep
+}
+
+func (s *leadership) linked() bool { return s.link != nil && s.link.State != image.LinkOpen }
+
+// onlySourceEpochs reports whether the leader must not write batches of its own.
+func (s *leadership) onlySourceEpochs() bool { return s.linked() && s.link.State != image.LinkEnding }
+
+// linkCut returns the result of the partition's last promotion.
+func (p *Partition) linkCut(state *leadership) (image.LinkCut, bool) {
+	if state.link == nil || int(p.id.Partition) >= len(state.link.Cuts) {
+		return image.LinkCut{}, false
+	}
+	return state.link.Cuts[p.id.Partition], true
+}
+
+func (p *Partition) errLinked(state *leadership, code kafka.Errno) error {
+	return image.LinkedError(image.Heading{Name: p.topicPartition.Topic, Link: state.link}, code)
+}
+
+// promotionRetryMs is the time after a promotion in which producers retry the batches that were rejected before it.
+const promotionRetryMs = 60_000
+
+// checkOrderAtPromotion rejects a batch that would overtake one that was rejected just before the promotion: the log
+// accepts any sequence from a producer that it does not know. A producer of the source may start at any sequence.
+func (p *Partition) checkOrderAtPromotion(state *leadership, batch record.Batch, now int64) error {
+	if state.link == nil || now-state.link.PromotedAt > promotionRetryMs || batch.BaseSequence() <= 0 {
+		return nil
+	}
+	id := batch.ProducerID()
+	if p.log.HasProducer(id) || image.ProducerIDRange(id) != image.ProducerIDRange(p.manager.newest().NextProducerID) {
+		return nil
+	}
+	return fmt.Errorf("%s was just promoted, and producer %d must retry its earlier batches first: %w", p.topicPartition,
+		id, kafka.NotEnoughReplicas)
+}
+
+// applyLink acts on a new leadership of a partition that has or had a link.
+func (p *Partition) applyLink(previous, next *leadership) {
+	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
+		return
+	}
+	if next.link.Is(image.LinkCopying) || previous != nil && previous.link.Is(image.LinkCopying) {
+		p.manager.copies.note(p)
+	}
+	if err := p.EndCopiedTransactions(); err != nil {
+		p.manager.options.Logger.Info("failed to end the open transactions of a promoted partition, retrying",
+			"partition", p.topicPartition.String(), "err", err)
+	}
+}
+
+// EndCopiedTransactions appends a marker for each transaction that the source left open at a promotion. It does nothing
+// on a follower, or before the promotion is decided. The next producer epoch fences the producer.
+func (p *Partition) EndCopiedTransactions() error {
+	log, state, notLeading := p.leading(kafka.NoLeaderEpoch)
+	cut, promoted := p.linkCut(state)
+	if notLeading != nil || !promoted || state.onlySourceEpochs() {
+		return nil
+	}
+	for _, producer := range log.Producers() {
+		first := producer.TxnStartOffset
+		if first < 0 || !state.linked() && (first >= cut.Offset || log.EpochAt(first) >= cut.Epoch) {
+			continue
+		}
+		end := record.EndMarker{Type: record.Abort, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)}
+		if slices.Contains(cut.Commit, producer.ProducerID) {
+			end.Type = record.Commit
+		}
+		marker := record.NewEndMarker(producer.ProducerID, min(producer.Epoch, math.MaxInt16-1)+1, log.NowMs(), end)
+		if _, err := p.appendOwn(log, state, marker, storage.AppendOptions{UseReserve: true}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Settled reports whether this broker leads in an epoch, its whole log is committed, and every in-sync follower has
+// shown in that epoch that it has the same log.
+func (p *Partition) Settled(epoch kafka.LeaderEpoch) bool {
+	log, state, err := p.leading(epoch)
+	if err != nil || log.AwaitsRecall() || log.HighWatermark() < log.EndOffset() {
+		return false
+	}
+	lags := p.FollowerLags()
+	return state.followers == nil || lags != nil && !slices.ContainsFunc(lags, func(lag FollowerLag) bool {
+		return lag.InSync && lag.EndOffset != log.EndOffset()
+	})
+}
+
+// linkedEpochEnd returns where an epoch ends, as if the leader's own epoch started at the end of the log.
+func linkedEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) storage.EpochEndOffset {
+	end := log.EndOffset() // before the epochs: an append in between must not extend the wrong one
+	switch latest := log.LatestEpoch(); {
+	case epoch <= latest:
+		return log.EndOffsetForEpoch(epoch)
+	case latest == kafka.NoLeaderEpoch:
+		return storage.EpochEndOffset{Epoch: epoch, EndOffset: end}
+	default:
+		return storage.EpochEndOffset{Epoch: latest, EndOffset: end}
+	}
+}
+
+// consumerEpochEnd is linkedEpochEnd for a consumer, which may have read further at the source.
+func (p *Partition) consumerEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) (storage.EpochEndOffset, error) {
+	end, source := linkedEpochEnd(log, epoch), p.sourceEnd.Load()
+	state := p.state.Load()
+	switch cut, resumed := p.linkCut(state); {
+	case resumed && cut.Epoch <= epoch && epoch < state.epoch && log.LatestEpoch() < cut.Epoch:
+		end.EndOffset = min(end.EndOffset, cut.Offset) // the records of that epoch were discarded
+	case source == nil || source.EndOffset <= log.EndOffset() || epoch < max(log.LatestEpoch(), 0):
+	case epoch >= source.Epoch:
+		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: source.EndOffset}
+	case epoch > end.Epoch:
+		return end, fmt.Errorf("leader epoch %d of %s is not copied yet: %w", epoch, p.topicPartition,
+			kafka.OffsetNotAvailable)
+	}
+	return end, nil
+}
+
+// awaitsSource reports whether a consumer is at or beyond the end of a linked log, in an epoch that has not ended. Its
+// records may be on their way, and an error would reset its position.
+func awaitsSource(log *storage.Log, f *FetchPartition) bool {
+	if f.LastFetchedEpoch == kafka.NoLeaderEpoch {
+		return f.Offset > log.EndOffset()
+	}
+	return f.Offset >= log.EndOffset() && f.LastFetchedEpoch >= log.LatestEpoch()
+}
+
+// followerAhead returns the response for a follower that has more of the source than its leader, or other records. It
+// is decided before the fetch is noted: the leader may copy the same records at any moment, and an idle follower whose
+// fetch was neither noted nor rejected would never repeat it.
+func (p *Partition) followerAhead(f *FetchPartition) (FetchResult, bool) {
+	log, err := p.leaderLog(f.CurrentLeaderEpoch)
+	if err != nil || f.LastFetchedEpoch == kafka.NoLeaderEpoch {
+		return FetchResult{}, false
+	}
+	diverging, differs := divergence(log, f)
+	if !differs {
+		return FetchResult{}, false
+	}
+	result := borders(log)
+	result.Diverging = &diverging
+	return result, true
+}

@@ -1,0 +1,42 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// After a topic's deletion is undone, its batches' leader epochs show whether a log is outdated (Predates). Batches of
+// a link keep the source's lower epochs, so a log that takes them needs a file to show that it is current.
+
+// MarkFirstEpoch records durably that the log belongs to the topic as it came back in a leader epoch.
+func (l *Log) MarkFirstEpoch(epoch kafka.LeaderEpoch) error {
+	if l.firstEpoch.Load() >= int32(epoch) {
+		return nil
+	}
+	l.flushing <- struct{}{} // excludes a move and the removal of the log
+	defer func() { <-l.flushing }()
+	if l.retired.Load() {
+		return fmt.Errorf("%s is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+	}
+	if err := vfs.WriteFileAtomic(l.env.fs, l.folder().file(firstEpochName), fmt.Appendf(nil, "%d\n", epoch)); err != nil {
+		return storageError(fmt.Sprintf("record the first leader epoch of %s", l.topicPartition), err)
+	}
+	l.firstEpoch.Store(int32(epoch))
+	return nil
+}
+
+// mayHaveFirstEpoch reports whether the log was marked with at least an epoch. An unreadable file deletes no log.
+func (l *Log) mayHaveFirstEpoch(epoch kafka.LeaderEpoch) bool {
+	data, err := vfs.ReadFile(l.env.fs, l.folder().file(firstEpochName))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	marked, err := strconv.Atoi(strings.TrimSpace(string(data)))
+	return err != nil || marked >= int(epoch)
+}

@@ -1,0 +1,129 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// probeTimeout ends connection attempts that a firewall drops, of which parallelProbes run at a time.
+	probeTimeout   = 10 * time.Second
+	parallelProbes = 16
+	// maxProducers bounds the size of a response.
+	maxProducers = 10_000
+)
+
+type probeRequest struct {
+	Link   source.Link
+	Ranges []int64 // of the source's producer ids, sorted
+}
+
+type probeResponse struct {
+	Failure   string   // why the broker does not reach all brokers of the source
+	FreeBytes int64    // including the space that copies of the source already use
+	Producers []string // with ids in the ranges
+}
+
+const probeRPC = rpc.Method[probeRequest, probeResponse](rpc.LinkProbe)
+
+// Serve registers the handler with which this broker takes part in checks.
+func (c *Checker) Serve() { probeRPC.Serve(c.Brokers, c.probe) }
+
+func (c *Checker) probe(ctx context.Context, request probeRequest) (probeResponse, error) {
+	response := probeResponse{FreeBytes: c.FreeBytes()}
+	if err := c.reach(ctx, request.Link); err != nil {
+		response.Failure = err.Error()
+	}
+	img, producers := c.Image(), map[string]bool{}
+	for _, log := range c.Logs() {
+		t, exists := img.Heading(log.TopicPartition().Topic)
+		if t.Linked() && t.Link.SourceCluster == request.Link.ClusterID {
+			response.FreeBytes += log.Size()
+		}
+		if !exists || t.Link != nil || t.Internal {
+			continue
+		}
+		for _, p := range log.Producers() {
+			_, shared := slices.BinarySearch(request.Ranges, image.ProducerIDRange(p.ProducerID))
+			if shared && len(producers) < maxProducers {
+				producers[fmt.Sprintf("%s (producer id %d)", t.Name, p.ProducerID)] = true
+			}
+		}
+	}
+	response.Producers = slices.Sorted(maps.Keys(producers))
+	return response, nil
+}
+
+// reach connects to every broker of the source with this node's properties file.
+func (c *Checker) reach(ctx context.Context, link source.Link) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	client := source.New(c.Source, link)
+	defer client.Close()
+	metadata, err := client.Metadata(ctx, []string{})
+	if err != nil {
+		return err
+	}
+	var connecting errgroup.Group
+	connecting.SetLimit(parallelProbes)
+	for _, broker := range slices.Sorted(maps.Keys(metadata.Brokers)) {
+		connecting.Go(func() error {
+			_, err := client.Request(ctx, broker, kmsg.NewPtrApiVersionsRequest())
+			return err
+		})
+	}
+	return connecting.Wait()
+}
+
+// checkBrokers asks every broker of this cluster, since each copies the partitions that it leads.
+func (r *run) checkBrokers(ctx context.Context, ranges []int64) {
+	if r.image.FeatureLevel(command.Feature) < command.Level8 {
+		return // already an error, and older brokers do not know the RPC
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout+5*time.Second)
+	defer cancel()
+	request := probeRequest{
+		Link:   source.Link{Name: r.link.Name, Addresses: r.link.Bootstrap, ClusterID: r.report.SourceClusterID},
+		Ranges: ranges,
+	}
+	requests := map[kafka.BrokerID]probeRequest{}
+	for _, broker := range r.image.Brokers {
+		requests[broker.ID] = request
+	}
+	var free int64
+	for _, result := range probeRPC.CallEach(ctx, r.Brokers, requests) {
+		name, response := fmt.Sprint("broker ", result.Broker), result.Response
+		if result.Err != nil {
+			r.add(kind{Warning, "not-checked", "These brokers of this cluster did not respond",
+				"Run `firn cluster health`."}, name)
+		}
+		if response.Failure != "" {
+			r.add(kind{Error, "brokers", "These brokers of this cluster cannot connect to the source: " + response.Failure,
+				"Every node needs the link's properties file, and must reach every address that the source advertises."}, name)
+		}
+		if len(response.Producers) > 0 {
+			r.add(kind{Warning, "producer-ids", "Producers of these topics here have ids that the source also uses. If they " +
+				"write to a promoted topic, their records can be dropped as duplicates",
+				"Restart them after creating the link and before promoting it."}, response.Producers...)
+		}
+		free += response.FreeBytes
+	}
+	if r.localBytes > free {
+		message := fmt.Sprintf("These topics need about %d MiB on the brokers' disks, which have room for %d MiB",
+			r.localBytes>>20, free>>20)
+		r.add(kind{Warning, "disk", message, "Add disk space, or use tiered storage with a smaller segment.bytes."},
+			r.localTopics...)
+	}
+}

@@ -1,0 +1,71 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Report describes what a link would copy, as far as the link's user may see it.
+type Report struct {
+	SourceClusterID string // empty if the source cannot be reached
+	SourceVersion   string // the Kafka release that its API versions correspond to
+
+	Brokers, Topics, Partitions, Groups int
+	Records                             int64 // offsets, including markers and the gaps of compaction
+	Bytes                               int64 // of one replica, estimated from samples; -1 if unknown
+
+	Findings []Finding // the most severe first
+}
+
+// Severity says how much a finding matters.
+type Severity string
+
+// With an Error, something would not be copied. A Warning requires a decision before the promotion.
+const (
+	Error   Severity = "error"
+	Warning Severity = "warning"
+	Info    Severity = "info"
+)
+
+// Finding is one result of a check.
+type Finding struct {
+	Severity        Severity
+	Code            string // stable
+	Message, Advice string
+	Names           []string // sorted, at most maxNames
+	Count           int      // of all names
+}
+
+// maxNames keeps the report of a large cluster readable.
+const maxNames = 100
+
+// kind is a finding without its names.
+type kind struct {
+	severity              Severity
+	code, message, advice string
+}
+
+// because appends a cause to the message.
+func (k kind) because(err error) kind {
+	k.message += ": " + err.Error()
+	return k
+}
+
+// findings collects names by kind.
+type findings map[kind][]string
+
+func (f findings) add(k kind, names ...string) { f[k] = append(f[k], names...) }
+
+func (f findings) sorted() (all []Finding) {
+	for k, names := range f {
+		slices.Sort(names)
+		names = slices.Compact(names)
+		all = append(all, Finding{k.severity, k.code, k.message, k.advice, names[:min(len(names), maxNames)], len(names)})
+	}
+	order := []Severity{Error, Warning, Info}
+	slices.SortFunc(all, func(a, b Finding) int {
+		return cmp.Or(slices.Index(order, a.Severity)-slices.Index(order, b.Severity), cmp.Compare(a.Code, b.Code),
+			cmp.Compare(a.Message, b.Message))
+	})
+	return all
+}

@@ -1,0 +1,50 @@
+package link
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const reportsMethod = rpc.Method[ReportRequest, []Report](rpc.LinkReports)
+
+// logs has the reports of the current leaders. A partition without one is missing.
+type logs map[kafka.TopicPartition]*Report
+
+func (s *Service) serveReports(ctx context.Context, request ReportRequest) ([]Report, error) {
+	return s.options.Reports(ctx, request), nil
+}
+
+// collect asks the leaders of some topics. It drops reports from earlier leader epochs.
+func (t *task) collect(ctx context.Context, topics []image.Heading, request ReportRequest) logs {
+	img, requests := t.Metadata.Image(), map[kafka.BrokerID]ReportRequest{}
+	for _, heading := range topics {
+		topic, found := img.TopicByID(heading.ID)
+		if !found {
+			continue
+		}
+		for _, p := range topic.Partitions {
+			ids := requests[p.Leader].Topics
+			if p.Leader != kafka.NoBroker && (len(ids) == 0 || ids[len(ids)-1] != topic.ID) {
+				request.Topics = append(ids, topic.ID) //nolint:gocritic // the request is a template
+				requests[p.Leader] = request
+			}
+		}
+	}
+	found := logs{}
+	results := reportsMethod.CallEach(ctx, t.Brokers, requests)
+	img = t.Metadata.Image()
+	for _, result := range results {
+		for i := range result.Response {
+			report := &result.Response[i]
+			p, exists := img.PartitionByID(report.Partition)
+			if exists && p.Leader == result.Broker && p.Epoch == report.LeaderEpoch {
+				topic, _ := img.HeadingByID(report.Partition.ID)
+				found[kafka.TopicPartition{Topic: topic.Name, Partition: report.Partition.Partition}] = report
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,78 @@
+package link
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+const (
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	cleanupPolicy  = "cleanup.policy"
+)
+
+// CopiedConfigs returns the overrides that a topic takes from its settings at the source: the source's overrides, and
+// those of its defaults that differ from ours and decide which records a topic accepts and keeps. rejected lists as
+// NAME=VALUE those that firn does not accept. If the settings are unknown (nil), retention is unlimited.
+func CopiedConfigs(topic string, from map[string]source.Config, keep bool, broker settings.BrokerLookup) (
+	copied map[string]string, rejected []string,
+) {
+	copied = map[string]string{}
+	if from == nil && !keep {
+		copied[retentionMs], copied[retentionBytes] = "-1", "-1"
+	}
+	fixed := ownConfigs(topic, keep)
+	for _, name := range slices.Sorted(maps.Keys(from)) {
+		config := from[name]
+		if config.Source != kmsg.ConfigSourceDynamicTopicConfig {
+			if !decidesRecords(name) {
+				continue
+			}
+			if own, known := settings.TopicDefault(name, broker); !known || own == config.Value {
+				continue
+			}
+		}
+		switch {
+		case fixed[name] != "" || describesCluster(name):
+		case settings.CheckTopic(map[string]string{name: config.Value}) != nil:
+			rejected = append(rejected, name+"="+config.Value)
+		default:
+			copied[name] = config.Value
+		}
+	}
+	return copied, rejected
+}
+
+// ownConfigs returns the overrides that a new topic of a link gets whatever the source has.
+func ownConfigs(topic string, keep bool) map[string]string {
+	if !keep {
+		return nil
+	}
+	own := map[string]string{"remote.storage.enable": "true", retentionMs: "-1", retentionBytes: "-1"}
+	if topic != settings.RegistryTopic { // which registries require to be compacted
+		own[cleanupPolicy] = "delete"
+	}
+	return own
+}
+
+func decidesRecords(name string) bool {
+	switch name {
+	case cleanupPolicy, retentionMs, retentionBytes, "delete.retention.ms", "min.compaction.lag.ms",
+		"max.compaction.lag.ms", "max.message.bytes", "compression.type":
+		return true
+	}
+	return strings.HasPrefix(name, "message.timestamp.")
+}
+
+// describesCluster reports whether a topic setting is about the source's own storage or brokers.
+func describesCluster(name string) bool {
+	return strings.HasPrefix(name, settings.Prefix) || strings.HasPrefix(name, "remote.") ||
+		strings.HasPrefix(name, "local.retention.") || strings.HasSuffix(name, ".throttled.replicas") ||
+		name == "message.format.version" || name == "message.downconversion.enable"
+}

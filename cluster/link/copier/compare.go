@@ -1,0 +1,200 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// staleMetadata is how long a leader epoch below the log's is blamed on the metadata of one broker of the source.
+const staleMetadata = time.Minute
+
+// comparison finds out whether a log is the beginning of the source's.
+type comparison struct {
+	*partition
+	latest kafka.LeaderEpoch // of the log
+
+	// The rest describes the source.
+	leader     kafka.BrokerID
+	epoch      kafka.LeaderEpoch
+	start, end int64                  // end is -1 if unknown
+	epochEnd   storage.EpochEndOffset // for latest; its offset is -1 if unknown
+	err        error
+}
+
+func (c *comparison) hasEpochs() bool { return c.latest >= 0 && c.epoch >= 0 }
+
+// locate finds the partition's leader in the source's metadata.
+func (c *comparison) locate(topic *source.Topic) error {
+	index := int(c.ID().Partition)
+	switch known := c.Link.SourceID; {
+	case topic == nil:
+		return errOmitted
+	case topic.Err != nil: // the controller finds out whether it was deleted
+		return fmt.Errorf("describe the topic at the source: %w", topic.Err)
+	case !known.IsZero() && topic.ID != known:
+		return fmt.Errorf("the topic at the source has id %s instead of %s", topic.ID, known)
+	case index >= len(topic.Partitions) || topic.Partitions[index].Leader < 0:
+		return errors.New("the partition has no leader at the source")
+	case c.Local.AwaitsRecall():
+		return errors.New("waiting for the leader epochs and producers from the object store")
+	}
+	c.leader, c.epoch = topic.Partitions[index].Leader, topic.Partitions[index].LeaderEpoch
+	if c.epoch > c.Epoch {
+		return c.needEpoch(c.epoch)
+	}
+	c.task.mu.Lock()
+	c.task.topics[c.ID().ID] = sourceTopic{topic.Name, topic.ID}
+	c.task.byName = c.task.byName || topic.ID.IsZero()
+	c.task.mu.Unlock()
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
+	c.latest = c.Local.LatestEpoch()
+	return nil
+}
+
+// conclude starts a stream, unless the responses of the source rule that out.
+func (c *comparison) conclude(ctx context.Context) error {
+	if err := c.checkEpochOrder(); err != nil {
+		return err
+	}
+	end := c.Local.EndOffset()
+	s := &stream{partition: c.partition, broker: c.task.broker(c.leader), epoch: c.epoch, from: c.start, common: end}
+	if c.epochEnd.EndOffset >= 0 {
+		s.common = c.Local.DivergesAt(c.epochEnd)
+	}
+	if s.common < end && c.latest == c.epoch {
+		return c.errOtherLog("the source's log ends at offset %d instead of %d, without an election", s.common, end)
+	}
+	if last := s.common - 1; last >= c.start {
+		header, err := c.findWitness(ctx, last)
+		if err != nil {
+			return fmt.Errorf("read the last copied batch from the object store: %w", err)
+		}
+		if header != nil && header.BaseOffset() <= last {
+			s.witness = header
+		}
+	}
+	if s.witness == nil && s.common < end {
+		return s.diverged(false)
+	}
+	if c.start > end {
+		if err := c.prepareGap(ctx); err != nil {
+			return err
+		}
+	}
+	c.begin(s)
+	return nil
+}
+
+// findWitness returns the header of the batch at an offset, or nil. It reads the bucket only if no topic id identifies
+// the source's topic.
+func (c *comparison) findWitness(ctx context.Context, offset int64) (_ record.Batch, err error) {
+	if !c.Link.SourceID.IsZero() || offset < c.Local.ShownStartOffset() || offset >= c.Local.LocalLogStartOffset() {
+		return c.HeaderAt(offset), nil
+	}
+	if c.remoteWitness == nil || c.remoteWitness.LastOffset() != offset {
+		c.remoteWitness, err = c.LoadHeaderAt(ctx, offset)
+	}
+	return c.remoteWitness, err
+}
+
+// begin hands a stream to the fetcher. A fetch session may never mention an idle partition, so the stream first takes
+// the offsets of the comparison.
+func (c *comparison) begin(s *stream) {
+	c.mu.Lock()
+	if !c.closed {
+		c.stream, c.comparing, c.contact = s, false, time.Now()
+	}
+	if c.firstStart < 0 {
+		c.firstStart = c.start
+	}
+	c.mu.Unlock()
+	if s.witness == nil && c.end >= c.Local.EndOffset() {
+		s.handle(replica.Fetched{HighWatermark: c.end, LogStartOffset: c.start})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream == s {
+		c.task.tellFetcher(s, true)
+	}
+}
+
+// checkEpochOrder handles a log with a leader epoch that the source has not reached.
+func (c *comparison) checkEpochOrder() error {
+	ahead := c.latest > c.epoch
+	if cut, resumed := c.LastCut(); resumed && ahead && c.Local.EndOffset() > cut.Offset &&
+		c.Local.EpochAt(max(cut.Offset, c.Local.LogStartOffset())) >= cut.Epoch {
+		return c.truncate(cut.Offset, "they were written here after the promotion")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !ahead || !c.hasEpochs() {
+		c.epochAheadSince = time.Time{}
+		return nil
+	}
+	if c.epochAheadSince.IsZero() {
+		c.epochAheadSince = time.Now()
+	}
+	return fmt.Errorf("the copy has leader epoch %d, but the source is only at %d", c.latest, c.epoch)
+}
+
+// prepareGap handles the transactions whose markers the source may have deleted. A later marker of the same producer
+// must not decide their records.
+func (c *comparison) prepareGap(ctx context.Context) error {
+	end := c.Local.EndOffset()
+	switch open := openTransactions(c.Local); {
+	case len(open) == 0:
+		return nil
+	case c.Link.Keep || c.Config().Hold:
+		return stopf(image.StopGap, "the source deleted offsets %d to %d before they were copied, so the outcome of the "+
+			"transaction of producer %d at offset %d is unknown", end, c.start-1, open[0].ProducerID, open[0].FirstOffset)
+	}
+	return c.DropBelow(ctx, end)
+}
+
+// errOtherLog stops a partition whose source differs in a way that no election explains.
+func (p *partition) errOtherLog(format string, args ...any) error {
+	if p.Link.SourceID.IsZero() {
+		return stopf(image.StopGone, "source topic gone, or recreated: "+format, args...)
+	}
+	return stopf(image.StopDiverged, "diverged: "+format, args...)
+}
+
+// diverged handles a log with records that the source has lost. witnessed says that both have the same batch before
+// them: without topic ids, nothing else tells an unclean election from a recreated topic.
+func (s *stream) diverged(witnessed bool) error {
+	const lost = "diverged at offset %d: the source no longer has the records from there on, and "
+	switch {
+	case s.Link.Keep:
+		return stopf(image.StopDiverged, lost+"the link keeps them", s.common)
+	case s.Link.SourceID.IsZero() && !witnessed:
+		return stopf(image.StopDiverged, lost+"its topic may have been recreated", s.common)
+	}
+	return s.truncate(s.common, "the source no longer has them")
+}
+
+// truncate returns the error with which the partition waits for its truncation, or stops.
+func (p *partition) truncate(offset int64, why string) error {
+	err := p.TruncateInNextEpoch(offset, func(removed int64) {
+		p.totals.truncated.Add(removed)
+		p.noteEvent(link.EventTruncated, p.Local.EndOffset(), p.Local.EndOffset()+removed)
+		p.task.truncated.Add(float64(removed))
+		p.task.logger.Warn("truncated a linked partition to match its source", "partition", p.TopicPartition().String(),
+			"to", offset, "records", removed, "reason", why)
+	})
+	if err != nil {
+		return stopf(image.StopDiverged,
+			"diverged at offset %d: the records from there on would be removed because %s, but %v", offset, why, err)
+	}
+	return p.needEpoch(p.Epoch + 1)
+}

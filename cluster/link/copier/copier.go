@@ -1,0 +1,143 @@
+package copier
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Metadata is the metastore.
+type Metadata interface {
+	Image() *image.Image
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// Options are the dependencies of a Copier. All are required.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+	Metadata   Metadata
+	Replicas   *replica.Manager
+	// Source returns the shared client of a link's source.
+	Source func(*image.Link) *source.Client
+}
+
+// Copier copies the linked partitions that this broker leads.
+type Copier struct {
+	options          Options
+	bytes, truncated *prometheus.CounterVec
+	tasks            map[string]*task // by link; only Run uses it
+
+	mu         sync.Mutex // guards the field below; a leaf
+	partitions map[*replica.Partition]*partition
+}
+
+// New returns a Copier that Run runs.
+func New(options Options) *Copier {
+	counter := func(name, help string) *prometheus.CounterVec {
+		vec := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"link"})
+		options.Registerer.MustRegister(vec)
+		return vec
+	}
+	return &Copier{
+		options: options, tasks: map[string]*task{}, partitions: map[*replica.Partition]*partition{},
+		bytes: counter("firn_link_bytes_total", "Bytes of batches that this broker has copied from the source of a link."),
+		truncated: counter("firn_link_truncated_records_total",
+			"Copied offsets that this broker has removed because the source no longer has them."),
+	}
+}
+
+// Run keeps a task for each link of which this broker leads a partition, until ctx ends.
+func (c *Copier) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.options.Replicas.CopiesChanged():
+		}
+		for _, changed := range c.options.Replicas.TakeCopies() {
+			c.update(changed)
+		}
+		for name, t := range c.tasks {
+			if t.stop == nil {
+				var taskCtx context.Context
+				taskCtx, t.stop = context.WithCancel(ctx)
+				running.Go(func() { t.run(taskCtx) })
+			}
+			if signal(t.wake); t.isEmpty() {
+				t.stop()
+				delete(c.tasks, name)
+			}
+		}
+	}
+}
+
+// update replaces the copy of a partition by that of its current leader epoch, if it has one.
+func (c *Copier) update(changed *replica.Partition) {
+	current, copying := changed.Copy()
+	before := c.find(changed)
+	if before != nil && copying && before.Epoch == current.Epoch {
+		return
+	}
+	var next *partition
+	if before != nil {
+		before.close()
+	}
+	if copying {
+		name := current.Link.Name
+		if c.tasks[name] == nil {
+			c.tasks[name] = newTask(c, name)
+		}
+		next = newPartition(c.tasks[name], current, before)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.partitions[changed] = next; next == nil {
+		delete(c.partitions, changed)
+	}
+}
+
+func (c *Copier) find(of *replica.Partition) *partition {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.partitions[of]
+}
+
+// leaderCount returns how many brokers copy for a link. They share its rate equally.
+func leaderCount(img *image.Image, link string) int {
+	leaders := map[kafka.BrokerID]bool{}
+	for _, topic := range img.LinkTopics(link) {
+		for i := int32(0); topic.Link.Is(image.LinkCopying) && topic.Has(i); i++ {
+			if spec, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID, Partition: i}); found {
+				leaders[spec.Leader] = true
+			}
+		}
+	}
+	delete(leaders, kafka.NoBroker)
+	return max(len(leaders), 1)
+}
+
+func signal(to chan struct{}) {
+	select {
+	case to <- struct{}{}:
+	default:
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,192 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/fetcher"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+const (
+	// A response may grow between these sizes while it takes less than quickFetch, so that a slow network never causes
+	// timeouts. A larger batch comes alone.
+	minFetchBytes, maxFetchBytes = 256 << 10, 16 << 20
+	quickFetch                   = 2 * time.Second
+	// lastVersionByName is the last version of Fetch without topic ids.
+	lastVersionByName = 12
+	// maxThrottle bounds the wait that the source can ask for at once.
+	maxThrottle = 5 * time.Minute
+)
+
+// broker is what is known of a broker of the source.
+type broker struct {
+	id kafka.BrokerID
+
+	mu        sync.Mutex // guards the fields below; a leaf
+	contact   time.Time  // of the last response that the partitions have taken
+	throttled time.Duration
+}
+
+func (b *broker) state() (contact time.Time, throttled time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.contact, b.throttled
+}
+
+func (t *task) broker(id kafka.BrokerID) *broker {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.brokers[id] == nil {
+		t.brokers[id] = &broker{id: id}
+	}
+	return t.brokers[id]
+}
+
+// sourceTopic identifies a topic at the source.
+type sourceTopic struct {
+	name string
+	id   kafka.TopicID
+}
+
+// line turns the requests of a follower into those of a consumer of the source, and paces them.
+type line struct {
+	*source.Line
+	task     *task
+	broker   *broker
+	byName   bool
+	topics   map[sourceTopic]kafka.TopicID // as responses name them, to their ids here
+	maxBytes int32
+	// Of the last response.
+	received time.Time
+	throttle time.Duration
+}
+
+func (t *task) openLine(ctx context.Context, id kafka.BrokerID) (fetcher.Line, error) {
+	l := &line{task: t, broker: t.broker(id), topics: map[sourceTopic]kafka.TopicID{}, maxBytes: minFetchBytes}
+	client, err := t.source()
+	if err == nil {
+		l.Line, err = client.Open(ctx, id)
+	}
+	if err != nil {
+		return nil, l.failed(ctx, err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l.byName = t.byName || l.Version(int16(kmsg.Fetch)) <= lastVersionByName
+	return l, nil
+}
+
+// failed has the broker's partitions compared again: it may have lost its leaderships, or its topics.
+func (l *line) failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	err = fmt.Errorf("fetch from broker %d of the source: %w", l.broker.id, err)
+	for _, p := range l.task.all() {
+		p.mu.Lock()
+		s := p.stream
+		p.mu.Unlock()
+		if s != nil && s.broker == l.broker {
+			p.fail(s, err)
+		}
+	}
+	return err
+}
+
+// Send implements fetcher.Line.
+func (l *line) Send(ctx, calm context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error) {
+	response, err := l.fetch(ctx, calm, request.(*kmsg.FetchRequest), patience)
+	if err != nil {
+		return nil, l.failed(ctx, err)
+	}
+	return response, nil
+}
+
+func (l *line) fetch(ctx, calm context.Context, request *kmsg.FetchRequest, patience time.Duration) (
+	*kmsg.FetchResponse, error,
+) {
+	l.broker.mu.Lock()
+	l.broker.contact, l.broker.throttled = later(l.broker.contact, l.received), l.throttle
+	l.broker.mu.Unlock()
+	if err := l.translate(request); err != nil {
+		return nil, err
+	}
+	if l.throttle > 0 {
+		if err := retry.Sleep(ctx, l.throttle); err != nil {
+			return nil, err
+		}
+	}
+	sent := time.Now()
+	answer, err := l.Line.Send(ctx, calm, request, patience)
+	if err != nil {
+		return nil, err
+	}
+	response, size := answer.(*kmsg.FetchResponse), 0
+	for i := range response.Topics {
+		topic := &response.Topics[i]
+		topic.TopicID = l.topics[l.key(sourceTopic{topic.Topic, topic.TopicID})]
+		for j := range topic.Partitions {
+			size += len(topic.Partitions[j].RecordBatches)
+		}
+	}
+	if took := time.Since(sent); took > 2*quickFetch {
+		l.maxBytes = max(l.maxBytes/2, minFetchBytes)
+	} else if took < quickFetch && size >= int(l.maxBytes)/2 {
+		l.maxBytes = min(2*l.maxBytes, maxFetchBytes)
+	}
+	// Kafka empties a throttled response, so that says nothing about the partitions.
+	l.throttle = min(time.Duration(response.ThrottleMillis)*time.Millisecond, maxThrottle)
+	if l.throttle > 0 {
+		l.maxBytes = max(l.maxBytes/2, minFetchBytes)
+	} else if response.ErrorCode == 0 {
+		l.received = time.Now()
+	}
+	if size > 0 {
+		_, err = l.task.rate.Spend(ctx, int64(size))
+	}
+	return response, err
+}
+
+func (l *line) key(topic sourceTopic) sourceTopic {
+	if l.byName {
+		return sourceTopic{name: topic.name}
+	}
+	return sourceTopic{id: topic.id}
+}
+
+func (l *line) translate(request *kmsg.FetchRequest) error {
+	request.ReplicaID, request.MaxBytes = int32(kafka.NoBroker), l.maxBytes
+	if rate := l.task.perSecond.Load(); rate > 0 {
+		request.MaxBytes = int32(min(int64(l.maxBytes), rate/4+1))
+	}
+	l.task.mu.Lock()
+	defer l.task.mu.Unlock()
+	if l.byName {
+		request.Version = lastVersionByName
+	} else if l.task.byName {
+		return errors.New("reconnecting, because a topic has no id")
+	}
+	for i := range request.Topics {
+		topic := &request.Topics[i]
+		at := l.task.topics[topic.TopicID]
+		if before, known := l.topics[l.key(at)]; known && before != topic.TopicID {
+			return fmt.Errorf("reconnecting, because topic %q is copied again", at.name) // the session has the old copy
+		}
+		l.topics[l.key(at)] = topic.TopicID
+		topic.Topic, topic.TopicID = at.name, at.id
+	}
+	for i := range request.ForgottenTopics {
+		topic := &request.ForgottenTopics[i]
+		at := l.task.topics[topic.TopicID]
+		topic.Topic, topic.TopicID = at.name, at.id
+	}
+	return nil
+}

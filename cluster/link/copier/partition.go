@@ -1,0 +1,177 @@
+package copier
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/cluster/link"
+)
+
+// The wait before a partition is compared with the source again doubles between these, until a fetch succeeds.
+const minBackoff, maxBackoff = 20 * time.Millisecond, 30 * time.Second
+
+// firstContact is how soon a topic's first leaders start to copy. A later one cannot tell what the source had when the
+// topic was linked, and reports all that an empty log has missed.
+const firstContact = time.Minute
+
+// stopError is a failure that a retry in this leader epoch would not help.
+type stopError struct{ code, reason string }
+
+func (e *stopError) Error() string { return e.reason }
+
+func stopf(code, format string, args ...any) *stopError {
+	return &stopError{code, fmt.Sprintf(format, args...)}
+}
+
+// totals are kept for as long as this broker leads a partition.
+type totals struct {
+	bytes, records, truncated, skipped atomic.Int64
+
+	mu     sync.Mutex   // guards the field below; a leaf
+	events []link.Event // its elements never change
+}
+
+// maxEvents bounds a report. The node's log has all events.
+const maxEvents = 4
+
+func (p *partition) noteEvent(kind string, start, end int64) {
+	t := p.totals
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.events = append(t.events, link.Event{
+		Kind: kind, Range: link.Range{TopicPartition: p.TopicPartition(), Start: start, End: end}, At: p.Local.NowMs(),
+	})
+	t.events = t.events[max(len(t.events)-maxEvents, 0):]
+}
+
+// partition is the copy of one partition in one leader epoch of this cluster.
+type partition struct {
+	replica.Copy
+	task   *task
+	totals *totals
+	// writing holds a token while a stream takes a response, so that no comparison sees a log that is still growing.
+	writing       chan struct{}
+	followedStart int64        // only task.followStarts uses it
+	remoteWitness record.Batch // only comparisons use it
+
+	mu sync.Mutex // guards the fields below; those of a task and a broker are taken under it
+	progress
+	stream    *stream // nil unless it is being fetched
+	comparing bool
+	closed    bool
+	stopped   *stopError
+	waiting   string
+	retryAt   time.Time
+	backoff   time.Duration
+	// epochAheadSince is when the log was first seen to have a newer leader epoch than the source.
+	epochAheadSince time.Time
+}
+
+// progress is what is known of the source. It outlasts a leader epoch.
+type progress struct {
+	sourceStart, sourceEnd int64     // sourceEnd is -1 before the first contact
+	begun, contact         time.Time // of the copy, and of the source's last response
+	// The log has everything that the source had at caughtUp. It will have that of targetAt when it reaches target.
+	caughtUp, targetAt time.Time
+	target             int64
+	emptyAt            time.Time // when the log was last seen without records
+	// firstStart is the source's log start offset when the topic was linked, or -1 before that is known.
+	firstStart int64
+	firstEnd   int64 // of the log, when this broker began to copy
+}
+
+func newPartition(t *task, current replica.Copy, before *partition) *partition {
+	p := &partition{Copy: current, task: t, totals: &totals{}, writing: make(chan struct{}, 1)}
+	p.progress = progress{sourceEnd: -1, begun: time.Now(), firstStart: -1, firstEnd: current.Local.EndOffset()}
+	if current.Local.NowMs()-current.Link.LinkedAt > firstContact.Milliseconds() {
+		p.firstStart = 0
+	}
+	if before != nil {
+		before.mu.Lock()
+		p.totals, p.progress = before.totals, before.progress
+		before.mu.Unlock()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.partitions[p], t.sorted = struct{}{}, nil
+	return p
+}
+
+func (p *partition) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	p.endStream()
+	p.task.mu.Lock()
+	defer p.task.mu.Unlock()
+	delete(p.task.partitions, p)
+	p.task.sorted = nil
+}
+
+// endStream needs mu.
+func (p *partition) endStream() {
+	if s := p.stream; s != nil {
+		p.noteIdle()
+		p.stream = nil
+		p.SetSourceEnd(nil)
+		p.task.tellFetcher(s, false)
+	}
+}
+
+// noteIdle credits the partition with the responses that omitted it because it had not changed. It needs mu.
+func (p *partition) noteIdle() {
+	s := p.stream
+	if s == nil {
+		return
+	}
+	contact, _ := s.broker.state()
+	p.contact = later(p.contact, contact)
+	if s.verified && p.Local.EndOffset() >= p.sourceEnd {
+		p.caughtUp = later(p.caughtUp, contact)
+	}
+}
+
+// fail ends a stream, or a comparison if s is nil. A *stopError stops the partition, and any other error is retried.
+func (p *partition) fail(s *stream, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || p.stream != s {
+		return
+	}
+	p.endStream()
+	p.comparing = false
+	if errors.As(err, &p.stopped) {
+		p.waiting = ""
+		p.task.logger.Error("stopped copying a linked partition", "partition", p.TopicPartition().String(), "err", err)
+		return
+	}
+	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+	p.waiting, p.retryAt = err.Error(), time.Now().Add(p.backoff)
+	if p.backoff == maxBackoff {
+		if allowed, suppressed := p.task.warnings.Allow(); allowed {
+			p.task.logger.Warn("failed to copy a linked partition, retrying", "partition", p.TopicPartition().String(),
+				"suppressed", suppressed, "err", err)
+		}
+	}
+	signal(p.task.wake)
+}
+
+// beginComparison reports whether the partition is due for a comparison, and else how long that takes at least.
+// Partitions that are almost due go along, so that those which failed together share their requests.
+func (p *partition) beginComparison(now time.Time) (due bool, wait time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || p.stopped != nil || p.stream != nil || p.comparing {
+		return false, idleRound
+	}
+	if wait = p.retryAt.Sub(now); wait > p.backoff/4 {
+		return false, wait
+	}
+	p.comparing = true
+	return true, idleRound
+}

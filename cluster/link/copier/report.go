@@ -1,0 +1,91 @@
+package copier
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Reports describes the partitions of some topics that this broker leads.
+func (c *Copier) Reports(request link.ReportRequest) (reports []link.Report) {
+	img := c.options.Metadata.Image()
+	for _, id := range request.Topics {
+		topic, _ := img.HeadingByID(id)
+		for i := int32(0); topic.Has(i); i++ {
+			if p, err := c.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: i}); err == nil {
+				if report, leads := c.report(p, request.Flush); leads {
+					reports = append(reports, report)
+				}
+			}
+		}
+	}
+	return reports
+}
+
+func (c *Copier) report(p *replica.Partition, flush bool) (link.Report, bool) {
+	r := link.Report{Partition: p.ID(), LeaderEpoch: p.LeaderEpoch(), SourceEnd: -1}
+	log, err := p.Log()
+	if err != nil || p.CheckLeader(r.LeaderEpoch) != nil {
+		return r, false
+	}
+	if p.Linked() { // the controller's polling is the retry
+		if err := p.EndCopiedTransactions(); err != nil {
+			r.Waiting = err.Error()
+		}
+	}
+	// In this order: a transaction counts as ended only if its marker is committed.
+	r.Open = openTransactions(log)
+	r.Start, r.HighWatermark, r.End = log.ShownStartOffset(), log.HighWatermark(), log.EndOffset()
+	r.Settled = r.HighWatermark == r.End && p.Settled(r.LeaderEpoch)
+	if flush && r.HighWatermark < r.End {
+		log.RequestFlush()
+	}
+	if copying := c.find(p); copying != nil && copying.Epoch == r.LeaderEpoch {
+		copying.describe(&r)
+	}
+	return r, true
+}
+
+func (p *partition) describe(r *link.Report) {
+	r.Bytes, r.Records = p.totals.bytes.Load(), p.totals.records.Load()
+	r.Truncated, r.Skipped = p.totals.truncated.Load(), p.totals.skipped.Load()
+	p.totals.mu.Lock()
+	r.Events = p.totals.events
+	p.totals.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.noteIdle()
+	r.CaughtUp = !p.caughtUp.IsZero()
+	r.SourceEnd, r.SinceContact, r.Waiting = p.sourceEnd, time.Since(later(p.begun, p.contact)), p.waiting
+	if p.stream != nil {
+		r.Verified = p.stream.verified
+		_, r.Throttled = p.stream.broker.state()
+	}
+	if !r.Verified || r.End < r.SourceEnd {
+		r.Behind = time.Since(later(p.begun, p.caughtUp))
+	}
+	if p.stopped != nil {
+		r.Stop, r.Reason = p.stopped.code, p.stopped.reason
+	} else if !p.epochAheadSince.IsZero() && time.Since(p.epochAheadSince) > staleMetadata {
+		r.Reason, r.Stop, r.Waiting = "diverged: "+p.waiting, image.StopDiverged, ""
+	}
+}
+
+// openTransactions omits those whose records are all deleted, and that therefore hold up no consumer.
+func openTransactions(log *storage.Log) (open []link.OpenTransaction) {
+	start, stable := log.LogStartOffset(), log.LastStableOffset()
+	for _, producer := range log.Producers() {
+		first := producer.TxnStartOffset
+		if first >= start || first >= 0 && stable == start && start < log.EndOffset() {
+			open = append(open, link.OpenTransaction{
+				ProducerID: producer.ProducerID, ProducerEpoch: producer.Epoch, FirstOffset: first,
+				Timestamp: producer.LastTimestamp,
+			})
+		}
+	}
+	return open
+}

@@ -1,0 +1,301 @@
+package copier
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// maxPendingUploads is how many sealed segments may wait for the bucket while history is copied.
+	maxPendingUploads = 2
+	uploadWait        = 100 * time.Millisecond
+	// The leader is at most two commitWindows ahead of its high watermark, so that followers stay in the ISR.
+	commitWindow = 64 << 20
+	commitWait   = 10 * time.Millisecond
+	// minTombstoneLife is the least delete.retention.ms that is acted on. No copy could keep up with much less.
+	minTombstoneLife = time.Minute
+	// defaultTombstoneLife is Kafka's default.
+	defaultTombstoneLife = 24 * time.Hour
+)
+
+// stream fetches a partition from one leader of the source, in one of its leader epochs, until anything fails. It
+// implements fetcher.Partition.
+type stream struct {
+	*partition
+	broker *broker
+	epoch  kafka.LeaderEpoch
+	from   int64 // the source's log start offset at the comparison
+	common int64 // the offset up to which the leader epochs agree
+	// witness is the header of the last local batch below common, or nil. The stream first fetches that batch again.
+	witness record.Batch
+
+	// The partition's mu guards the rest. They change only with its writing token, too.
+	verified bool
+	// The log ended at windowStart when windowBytes began to count, and at awaited one window earlier.
+	windowBytes, windowStart, awaited int64
+}
+
+// NextFetch implements fetcher.Partition.
+func (s *stream) NextFetch() (replica.NextFetch, error) {
+	uploads := s.PendingUploads()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream != s {
+		return replica.NextFetch{Leader: kafka.NoBroker}, nil
+	}
+	next := replica.NextFetch{
+		Leader: s.broker.id, Epoch: s.epoch, Offset: max(s.Local.EndOffset(), s.from),
+		LastEpoch: kafka.NoLeaderEpoch, LogStartOffset: -1,
+	}
+	switch behind := next.Offset < s.sourceEnd; {
+	case !s.verified && s.witness != nil:
+		next.Offset = s.common - 1
+	case !s.verified:
+	case behind && uploads > maxPendingUploads:
+		next.Wait, s.waiting = uploadWait, "waiting for uploads to the object store"
+	case behind && s.Local.HighWatermark() < s.awaited:
+		next.Wait, s.waiting = commitWait, "waiting for the disk or the in-sync replicas"
+	}
+	return next, nil
+}
+
+// TakeFetched implements fetcher.Partition. It returns no error, because a retry needs a new comparison.
+func (s *stream) TakeFetched(_ kafka.LeaderEpoch, response replica.Fetched) error {
+	s.handle(response)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream == s && s.verified && (len(response.Records) > 0 || s.Local.EndOffset() >= s.sourceEnd) {
+		s.backoff, s.waiting = 0, ""
+	}
+	return nil
+}
+
+func (s *stream) handle(response replica.Fetched) {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	s.mu.Lock()
+	current := s.stream == s
+	s.noteIdle()
+	s.mu.Unlock()
+	if !current {
+		return
+	}
+	err := s.take(response)
+	if errors.Is(err, kafka.CorruptMessage) {
+		err = stopf(image.StopCorrupt, "the source has a corrupt batch at offset %d: %v",
+			max(s.Local.EndOffset(), s.from), err)
+	}
+	if err != nil {
+		s.fail(s, err)
+	}
+}
+
+func (s *stream) take(response replica.Fetched) error {
+	if response.Err != nil {
+		return fmt.Errorf("fetch offset %d from broker %d of the source: %w", s.Local.EndOffset(), s.broker.id, response.Err)
+	}
+	records, corrupt := record.ConvertLegacy(response.Records)
+	if !s.verified && s.witness != nil {
+		first, rest, err := record.Next(records)
+		if errors.Is(err, record.ErrShort) { // the response was full, or a new leader's high watermark is still lower
+			return corrupt
+		}
+		if err == nil {
+			err = s.checkWitness(first)
+		}
+		if err != nil {
+			return err
+		}
+		if first.BaseOffset() < s.common {
+			records = rest
+		}
+	}
+	if len(response.Records) == 0 && s.from > s.Local.EndOffset() && response.HighWatermark == s.from {
+		records = record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
+	}
+	if breakage.LinkDropsAborts {
+		records = withoutAborts(records)
+	}
+	s.noteSource(response)
+	size, err := s.append(records, response.HighWatermark)
+	s.noteCopied(size)
+	return errors.Join(err, corrupt)
+}
+
+func (s *stream) checkWitness(theirs record.Batch) error {
+	truncates := s.common < s.Local.EndOffset()
+	likeness := compareBatches(s.witness, theirs)
+	switch {
+	case truncates && (likeness != different || theirs.LeaderEpoch() != s.witness.LeaderEpoch()):
+		return s.diverged(likeness == same) // with another epoch, the next comparison truncates further
+	case likeness == different:
+		return s.errOtherLog("the source has other records at offset %d", s.common-1)
+	}
+	return nil
+}
+
+// append returns the size of the batches, if all were appended.
+func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
+	end := s.Local.EndOffset()
+	run := prepare(records, max(end, s.from), s.Local.LatestEpoch())
+	if run.size == 0 {
+		return 0, run.err
+	}
+	if run.epoch > s.Epoch {
+		if s.epoch >= 0 {
+			return 0, fmt.Errorf("leader epoch %d is above the source's: %w", run.epoch, kafka.CorruptMessage)
+		}
+		return 0, s.needEpoch(run.epoch)
+	}
+	if run.compacted {
+		if err := s.checkTombstones(); err != nil {
+			return 0, err
+		}
+		if err := s.checkMarkers(); err != nil {
+			if run.intact == 0 {
+				return 0, err
+			}
+			return s.append(records[:run.intact], sourceEnd) // the markers may be among them
+		}
+	}
+	if run.end >= sourceEnd {
+		sourceEnd = 0 // live traffic
+	}
+	err := s.Append(records[:run.size], sourceEnd)
+	if s.from > end && s.Local.EndOffset() > end {
+		s.noteGap(end)
+	}
+	if err != nil {
+		return 0, err
+	}
+	s.totals.records.Add(run.records)
+	s.totals.bytes.Add(int64(run.size))
+	s.task.bytes.Add(float64(run.size))
+	return run.size, run.err
+}
+
+// noteGap reports the offsets that were skipped after the previous end of the log.
+func (s *stream) noteGap(end int64) {
+	if end == 0 {
+		s.mu.Lock()
+		end = s.firstStart
+		s.mu.Unlock()
+	}
+	if s.from > end {
+		s.totals.skipped.Add(s.from - end)
+		s.noteEvent(link.EventGap, end, s.from)
+		s.task.logger.Warn("the source deleted records before they were copied", "partition", s.TopicPartition().String(),
+			"from", end, "to", s.from)
+	}
+}
+
+// tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
+func (s *stream) tombstoneLifeMs() int64 {
+	const name = "delete.retention.ms"
+	life := s.Config().DeleteRetentionMs
+	if topic, _ := s.task.options.Metadata.Image().HeadingByID(s.ID().ID); topic.Link != nil {
+		if copied, err := strconv.ParseInt(topic.Link.Configs[name], 10, 64); err == nil {
+			life = copied
+		} else if topic.Configs[name] != "" {
+			life = defaultTombstoneLife.Milliseconds()
+		}
+	}
+	return max(life, minTombstoneLife.Milliseconds())
+}
+
+// checkMarkers is checkTombstones for a copy that is not compacted. If the marker of an open transaction is gone, the
+// producer's next one would decide its records. A marker outlives its records by delete.retention.ms.
+func (s *stream) checkMarkers() error {
+	s.mu.Lock()
+	caughtUp, firstEnd := s.caughtUp, s.firstEnd
+	s.mu.Unlock()
+	life := s.tombstoneLifeMs()
+	if s.Config().CleanupCompact || time.Since(caughtUp).Milliseconds() <= life {
+		return nil
+	}
+	last := s.Local.LastRecordsOfProducers()
+	for _, open := range openTransactions(s.Local) {
+		copiedAt := last[open.ProducerID].AppendedAt
+		if last[open.ProducerID].LastDataOffset < firstEnd { // a restart or replication has reset that time
+			copiedAt = min(copiedAt, max(open.Timestamp, s.Link.LinkedAt))
+		}
+		if s.Local.NowMs()-copiedAt > life {
+			return stopf(image.StopGap, "the source compacted the records from offset %d on before they were copied, so the "+
+				"outcome of the transaction of producer %d at offset %d is unknown", s.Local.EndOffset(), open.ProducerID,
+				open.FirstOffset)
+		}
+	}
+	return nil
+}
+
+// checkTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of a
+// copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
+func (s *stream) checkTombstones() error {
+	cfg, end := s.Config(), s.Local.EndOffset()
+	if !cfg.CleanupCompact || end <= s.from && !s.Link.Keep {
+		return nil
+	}
+	life := s.tombstoneLifeMs()
+	s.mu.Lock()
+	known := later(s.caughtUp, s.emptyAt)
+	s.mu.Unlock()
+	now := s.Local.NowMs()
+	if time.Since(known).Milliseconds() <= life || now-s.Link.LinkedAt <= life {
+		return nil
+	}
+	// A new leader knows only that the tombstone was written after its last batch.
+	if last := s.HeaderAt(end - 1); last != nil && last.MaxTimestamp() <= now && last.MaxTimestamp() >= now-life {
+		return nil
+	}
+	return stopf(image.StopTombstones, "the copy was behind for longer than delete.retention.ms, and the source "+
+		"has compacted the records from offset %d on, so it may lack tombstones", end)
+}
+
+// noteSource takes the offsets of a response that continues the log.
+func (s *stream) noteSource(response replica.Fetched) {
+	now, end := time.Now(), s.Local.EndOffset()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream != s {
+		return
+	}
+	if response.LogStartOffset > 0 && (!s.verified || response.LogStartOffset > s.sourceStart) {
+		signal(s.task.startMoved)
+	}
+	if !s.verified || s.targetAt.IsZero() {
+		s.target, s.targetAt = response.HighWatermark, now
+	}
+	if end <= s.Local.LogStartOffset() || end <= s.from && !s.Link.Keep {
+		s.emptyAt = now
+	}
+	s.verified, s.contact = true, now
+	s.sourceStart, s.sourceEnd = response.LogStartOffset, max(response.HighWatermark, end)
+	s.SetSourceEnd(&storage.EpochEndOffset{Epoch: s.epoch, EndOffset: s.sourceEnd})
+}
+
+func (s *stream) noteCopied(size int) {
+	end := s.Local.EndOffset()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream != s {
+		return
+	}
+	if end >= s.sourceEnd {
+		s.caughtUp, s.targetAt, s.waiting = s.contact, time.Time{}, ""
+	} else if end >= s.target {
+		s.caughtUp, s.target, s.targetAt = later(s.caughtUp, s.targetAt), s.sourceEnd, s.contact
+	}
+	if s.windowBytes += int64(size); s.windowBytes >= commitWindow {
+		s.windowBytes, s.windowStart, s.awaited = 0, end, s.windowStart
+	}
+}

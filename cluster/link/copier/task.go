@@ -1,0 +1,229 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/fetcher"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+const (
+	// connections to each broker of the source: one receives while the response of the other is written.
+	connections = 2
+	// fetchWait is also how long a new partition may wait to join a fetch session.
+	fetchWait = 500 * time.Millisecond
+	// requestTimeout bounds a request to the source or the controller.
+	requestTimeout = 30 * time.Second
+	// A round visits all partitions of a link. It follows each event, but at least minRound after the last.
+	minRound, idleRound = 10 * time.Millisecond, 5 * time.Second
+	// startRetry is the wait of a log start offset for the high watermark or the controller.
+	startRetry = 250 * time.Millisecond
+	// maxFloors bounds a command.
+	maxFloors = 1000
+)
+
+// task copies the partitions of one link that this broker leads.
+type task struct {
+	options          *Options
+	name             string
+	logger           *slog.Logger
+	warnings         limit.Log
+	bytes, truncated prometheus.Counter
+	stop             context.CancelFunc // of Copier.Run
+	rate             *limit.Bytes
+	perSecond        atomic.Int64 // of rate; 0 is unlimited
+	// Each has a token when there is work for run, followStarts and the fetcher.
+	wake, startMoved, changed chan struct{}
+
+	mu         sync.Mutex // guards the fields below; a leaf
+	partitions map[*partition]struct{}
+	sorted     []*partition // nil after a change
+	streams    map[kafka.TopicIDPartition]*stream
+	untold     []fetcher.Partition
+	floors     []command.EpochFloor
+	brokers    map[kafka.BrokerID]*broker
+	topics     map[kafka.TopicID]sourceTopic // by their ids here
+	byName     bool                          // some topic has no id at the source
+}
+
+func newTask(c *Copier, name string) *task {
+	return &task{
+		options: &c.options, name: name, logger: c.options.Logger.With("link", name), rate: limit.NewBytes(0),
+		warnings: limit.Log{Lines: 1, Interval: 5 * time.Minute},
+		bytes:    c.bytes.WithLabelValues(name), truncated: c.truncated.WithLabelValues(name),
+		wake: make(chan struct{}, 1), startMoved: make(chan struct{}, 1), changed: make(chan struct{}, 1),
+		partitions: map[*partition]struct{}{}, streams: map[kafka.TopicIDPartition]*stream{},
+		brokers: map[kafka.BrokerID]*broker{}, topics: map[kafka.TopicID]sourceTopic{},
+	}
+}
+
+func (t *task) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	fetching := fetcher.New(fetcher.Options{
+		Logger: t.logger, Broker: kafka.NoBroker, BrokerEpoch: func() int64 { return -1 },
+		Open: t.openLine, Changed: t.changed, Take: t.takeUntold,
+		Config: fetcher.Config{
+			Threads: connections, MinBytes: 1, MaxWait: fetchWait, MaxBytes: maxFetchBytes,
+			MaxPartitionBytes: maxFetchBytes, Backoff: time.Second, Timeout: requestTimeout,
+		},
+	})
+	running.Go(func() { _ = fetching.Run(ctx) }) // it returns no error
+	running.Go(func() { t.followStarts(ctx) })
+	for {
+		t.applyRate()
+		var due []*partition
+		now, next := time.Now(), idleRound
+		for _, p := range t.all() {
+			isDue, wait := p.beginComparison(now)
+			if next = min(next, wait); isDue {
+				due = append(due, p)
+			}
+		}
+		if len(due) > 0 { // an unreachable broker must not hold up the others
+			running.Go(func() { t.compareAll(ctx, due) })
+		}
+		t.raiseEpochs(ctx)
+		if retry.Sleep(ctx, minRound) != nil || retry.SleepUntil(ctx, max(next-minRound, minRound), t.wake) != nil {
+			return
+		}
+	}
+}
+
+func (t *task) isEmpty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.partitions) == 0
+}
+
+// all returns the partitions, ordered by topic. The caller must not change the slice.
+func (t *task) all() []*partition {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sorted == nil {
+		t.sorted = slices.SortedFunc(maps.Keys(t.partitions), func(a, b *partition) int {
+			one, other := a.TopicPartition(), b.TopicPartition()
+			return cmp.Or(cmp.Compare(one.Topic, other.Topic), cmp.Compare(one.Partition, other.Partition))
+		})
+	}
+	return t.sorted
+}
+
+func (t *task) source() (*source.Client, error) {
+	link, found := t.options.Metadata.Image().Link(t.name)
+	if !found {
+		return nil, fmt.Errorf("link %q was deleted", t.name)
+	}
+	return t.options.Source(link), nil
+}
+
+func (t *task) applyRate() {
+	img, share := t.options.Metadata.Image(), int64(0)
+	if link, found := img.Link(t.name); found && link.Rate > 0 {
+		share = max(link.Rate/int64(leaderCount(img, t.name)), 1)
+	}
+	if t.perSecond.Swap(share) != share {
+		t.rate.SetRate(float64(share))
+	}
+}
+
+// tellFetcher announces that a stream has begun or ended. The end of one that has a successor is of no interest.
+func (t *task) tellFetcher(s *stream, begun bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case begun:
+		t.streams[s.ID()] = s
+	case t.streams[s.ID()] == s:
+		delete(t.streams, s.ID())
+	default:
+		return
+	}
+	t.untold = append(t.untold, s)
+	signal(t.changed)
+}
+
+func (t *task) takeUntold() []fetcher.Partition {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	untold := t.untold
+	t.untold = nil
+	return untold
+}
+
+// needEpoch asks for a higher leader epoch, and returns the error with which the partition waits for it.
+func (p *partition) needEpoch(atLeast kafka.LeaderEpoch) error {
+	p.task.mu.Lock()
+	defer p.task.mu.Unlock()
+	p.task.floors = append(p.task.floors, command.EpochFloor{Partition: p.ID(), AtLeast: atLeast})
+	return fmt.Errorf("waiting for the controller to start leader epoch %d", atLeast)
+}
+
+// raiseEpochs proposes what needEpoch has collected. After a failure the partitions ask again.
+func (t *task) raiseEpochs(ctx context.Context) {
+	t.mu.Lock()
+	floors := t.floors
+	t.floors = nil
+	t.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for some := range slices.Chunk(floors, maxFloors) {
+		if _, err := t.options.Metadata.Propose(ctx, command.RaiseLeaderEpochs{Partitions: some}); err != nil {
+			t.logger.Info("failed to raise the leader epochs of linked partitions, retrying", "err", err)
+			return
+		}
+	}
+}
+
+// followStarts moves the log start offsets after the source's. That waits for the disk or the controller.
+func (t *task) followStarts(ctx context.Context) {
+	for {
+		next := idleRound
+		for _, p := range t.all() {
+			if !p.followStart(ctx) {
+				next = startRetry
+			}
+		}
+		if retry.Sleep(ctx, minRound) != nil || retry.SleepUntil(ctx, next, t.startMoved) != nil {
+			return
+		}
+	}
+}
+
+// followStart returns false if it has to be repeated soon.
+func (p *partition) followStart(ctx context.Context) bool {
+	p.mu.Lock()
+	start, verified := p.sourceStart, p.stream != nil && p.stream.verified
+	p.mu.Unlock()
+	if !verified || start <= max(p.followedStart, p.Local.ShownStartOffset()) || p.Config().Hold {
+		return true
+	}
+	if start > p.Local.HighWatermark() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := p.FollowStart(ctx, start); err != nil {
+		if allowed, _ := p.task.warnings.Allow(); allowed {
+			p.task.logger.Info("failed to follow the log start offset of the source, retrying",
+				"partition", p.TopicPartition().String(), "err", err)
+		}
+		return false
+	}
+	p.followedStart = start
+	return true
+}

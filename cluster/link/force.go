@@ -1,0 +1,160 @@
+package link
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// forceTimeout bounds each read from a source that is probably lost, while producers wait.
+const forceTimeout = 3 * time.Second
+
+// force promotes the topics as they are. It asks the source only to end transactions and to list what is lost.
+func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
+	others, collectedAt := p.others(), p.Now()
+	copied := p.collect(ctx, slices.Concat(p.topics, others), ReportRequest{Examine: true})
+	p.describeTopics(p.topics, copied) // leaders forget the source's ends when the topics are sealed
+	if blockers := copied.unreported(p.topics); len(blockers) > 0 {
+		return blockers, nil
+	}
+	final, blockers, err := p.sealTopics(ctx)
+	if err != nil || len(blockers) > 0 {
+		return blockers, err
+	}
+	for _, topic := range p.topics {
+		polled := p.note(topic.ID, nil).sourceEnds
+		for i, tp := range partitionsOf(topic) {
+			if final[tp].SourceEnd = copied[tp].SourceEnd; i < len(polled) {
+				final[tp].SourceEnd = max(final[tp].SourceEnd, polled[i])
+			}
+		}
+	}
+	view := p.askLostSource(ctx, others)
+	p.result.Transactions = final.transactions(p.topics)
+	decisions := p.decisions(ctx, view, final, func(tp kafka.TopicPartition) time.Time {
+		if r := copied[tp]; r.CaughtUp {
+			return collectedAt.Add(-max(r.Behind, r.SinceContact))
+		}
+		return time.Time{}
+	})
+	p.result.Warnings = append(p.result.Warnings, reconcile(p.result.Transactions, decisions)...)
+	maps.Copy(copied, final)
+	p.warnOfTorn(copied, slices.Concat(p.topics, others), view)
+	return nil, p.store(ctx, final, view)
+}
+
+// askLostSource reads the ends and the groups' offsets from whatever part of the source responds.
+func (p *promotion) askLostSource(ctx context.Context, others []image.Heading) (view sourceView) {
+	const unknown = "records and commits since the last contact are missing, and cannot be listed"
+	if p.link == nil {
+		p.warn("the link was deleted: %s", unknown)
+		return view
+	}
+	reading, cancel := context.WithTimeout(ctx, forceTimeout)
+	defer cancel()
+	metadata, err := p.source(p.link).Metadata(reading, namesOf(p.topics))
+	if err != nil {
+		p.warn("the source does not respond (%v): %s", err, unknown)
+		return view
+	}
+	view = sourceView{metadata: metadata, ends: p.readEnds(reading, p.link, slices.Concat(p.topics, others))}
+	var silent []string
+	for _, topic := range p.topics {
+		if from := metadata.Topic(topic.Name); from != nil && len(from.Partitions) > int(topic.PartitionCount) {
+			p.warn("topic %s has %d partitions at the source, of which %d were copied", topic.Name, len(from.Partitions),
+				topic.PartitionCount)
+		}
+		for _, tp := range partitionsOf(topic) {
+			if view.ends[tp].Err != nil {
+				silent = append(silent, tp.String())
+			}
+		}
+	}
+	if len(silent) > 0 {
+		p.warn("the source does not report the end of %s: records since the last contact may be missing", listed(silent))
+	}
+	syncing, cancel := context.WithTimeout(ctx, forceTimeout)
+	defer cancel()
+	if err := p.SyncGroups(syncing, p.name, namesOf(p.topics)); err != nil {
+		p.warn("groups may read records again, because their latest offsets were not copied: %v", err)
+	}
+	return view
+}
+
+// decisions returns what the source has decided about each open transaction.
+func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
+	caughtUp func(kafka.TopicPartition) time.Time,
+) []source.Decision {
+	decisions := make([]source.Decision, len(p.result.Transactions))
+	if view.metadata != nil && len(decisions) > 0 { // the markers of a diverged log belong to other transactions
+		reading, cancel := context.WithTimeout(ctx, forceTimeout)
+		defer cancel()
+		view.epochEnds = p.source(p.link).EpochEnds(reading, final.lastEpochs(p.topics, view.ends))
+	}
+	var asked []source.OpenTransaction
+	var places []int
+	for i, open := range p.result.Transactions {
+		decisions[i].Reason = "the source's decision is unknown"
+		topic, _ := p.Metadata.Image().Heading(open.Topic)
+		if view.metadata == nil || topic.Link == nil || topic.Link.Reason != "" ||
+			gone(topic, view.metadata.Topic(open.Topic)) || view.diverges(open.TopicPartition, final[open.TopicPartition]) {
+			continue
+		}
+		places, asked = append(places, i), append(asked, source.OpenTransaction{
+			TopicPartition: open.TopicPartition, ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch,
+			End: final[open.TopicPartition].End, CaughtUp: caughtUp(open.TopicPartition),
+		})
+	}
+	if len(asked) > 0 {
+		for i, decision := range p.source(p.link).Decide(ctx, asked) {
+			decisions[places[i]] = decision
+		}
+	}
+	return decisions
+}
+
+// warnOfTorn names the producers whose last transactions may be complete in some partitions and not in others.
+func (p *promotion) warnOfTorn(found logs, topics []image.Heading, view sourceView) {
+	ids, written, doubtful := found.producers(p.topics), map[int64][]string{}, map[int64]bool{}
+	for _, tp := range partitionsOf(topics...) {
+		r := found[tp]
+		if r == nil {
+			continue
+		}
+		end, asked := view.ends[tp]
+		for _, id := range r.Producers {
+			written[id] = append(written[id], tp.String())
+			doubtful[id] = doubtful[id] || !asked || end.Err != nil || end.Value.Offset != r.End
+		}
+		for _, open := range r.Open {
+			doubtful[open.ProducerID] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		if doubtful[id] && len(written[id]) > 1 {
+			p.warn("the last transactions of producer %d may be torn between %s", id, listed(written[id]))
+		}
+	}
+}
+
+// recall repeats what earlier promotions with --now have cost, because their response may have been lost.
+func (p *promotion) recall(promoted []image.Heading) {
+	promoted = slices.DeleteFunc(promoted, func(topic image.Heading) bool { return !topic.Link.Forced })
+	for _, topic := range promoted {
+		for i, cut := range topic.Link.Cuts {
+			if cut.SourceEnd > cut.Offset {
+				tp := kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
+				p.result.Missing = append(p.result.Missing, Range{tp, cut.Offset, cut.SourceEnd})
+			}
+		}
+	}
+	if len(promoted) > 0 {
+		p.warn("already promoted with --now, which has logged any ended transactions on the controller: %s",
+			listed(namesOf(promoted)))
+	}
+}

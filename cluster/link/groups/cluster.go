@@ -1,0 +1,175 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/sharestate"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const groupsRPC = rpc.Method[request, response](rpc.LinkGroups)
+
+// activeFor is how long a commit at the source counts as activity there.
+const activeFor = time.Minute
+
+type request struct {
+	Link   string
+	Used   bool // asks which of the topics groups have used here
+	Sync   bool // without either, the groups are described
+	Topics []string
+}
+
+type response struct {
+	Partitions []int32 // of __consumer_offsets, which the broker has served throughout
+	Groups     []link.Group
+	Used       []string
+	Problem    string // of the last poll
+}
+
+// Sync has every coordinator copy its groups for a promotion of the topics. It fails while an offset in them is pending
+// at the source, or a coordinator is down. Without topics it does not contact the source, and only stores the effect of
+// earlier promotions, which must precede the deletion of a link.
+func (f *Follower) Sync(ctx context.Context, name string, topics []string) error {
+	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(topics) > 0 {
+		if err := f.CreateOffsetsTopic(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := f.callCoordinators(ctx, request{Link: name, Sync: true, Topics: topics})
+	return err
+}
+
+// Status describes a link's groups, sorted by id. With an error, the list may be incomplete or outdated.
+func (f *Follower) Status(ctx context.Context, name string) (groups []link.Group, err error) {
+	responses, err := f.callCoordinators(ctx, request{Link: name})
+	for _, one := range responses {
+		if groups = append(groups, one.Groups...); err == nil && one.Problem != "" {
+			err = errors.New(one.Problem)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b link.Group) int { return cmp.Compare(a.Group, b.Group) })
+	return slices.CompactFunc(groups, func(a, b link.Group) bool { return a.Group == b.Group }), err
+}
+
+// Used returns those of the topics in which a group has a position of its own here.
+func (f *Follower) Used(ctx context.Context, name string, topics []string) (used []string, err error) {
+	responses, err := f.callCoordinators(ctx, request{Link: name, Used: true, Topics: topics})
+	for _, one := range responses {
+		used = append(used, one.Used...)
+	}
+	return used, err
+}
+
+// callCoordinators fails unless the responses cover all groups.
+func (f *Follower) callCoordinators(ctx context.Context, asked request) (responses []response, err error) {
+	topic, exists := f.options.Metadata.Image().Topic(kafka.GroupMetadataTopic)
+	if !exists {
+		return nil, nil
+	}
+	requests, covered := map[kafka.BrokerID]request{}, map[int32]bool{}
+	for _, p := range topic.Partitions {
+		if p.Leader >= 0 {
+			requests[p.Leader] = asked
+		}
+	}
+	for _, result := range groupsRPC.CallEach(ctx, f.options.Brokers, requests) {
+		if result.Err != nil {
+			err = result.Err
+			continue
+		}
+		responses = append(responses, result.Response)
+		for _, partition := range result.Response.Partitions {
+			covered[partition] = true
+		}
+	}
+	if err == nil && len(covered) < len(topic.Partitions) {
+		err = fmt.Errorf("some groups have no coordinator in this cluster: %w", kafka.CoordinatorNotAvailable)
+	}
+	return responses, err
+}
+
+func (f *Follower) serve(ctx context.Context, asked request) (result response, err error) {
+	if asked.Sync {
+		if err := f.options.Metadata.CatchUp(ctx); err != nil {
+			return result, err
+		}
+	}
+	l, found := f.options.Metadata.Image().Link(asked.Link)
+	if !found {
+		return result, fmt.Errorf("link %q does not exist: %w", asked.Link, kafka.ResourceNotFound)
+	}
+	before, _ := f.options.Coordinator().Runtime().Shards()
+	switch {
+	case asked.Used:
+		used := map[string]bool{}
+		err = f.eachPosition(func(one group.Committed) {
+			used[one.Topic] = used[one.Topic] || one.LeaderEpoch != sharestate.Copied
+		})
+		result.Used = slices.DeleteFunc(asked.Topics, func(topic string) bool { return !used[topic] })
+	case !asked.Sync:
+		result, err = f.describe(l)
+	case len(asked.Topics) == 0:
+		err = f.storeCuts(ctx, l)
+	default:
+		final := map[string]bool{}
+		for _, topic := range asked.Topics {
+			final[topic] = true
+		}
+		err = f.copyAll(ctx, l, final).err
+	}
+	after, _ := f.options.Coordinator().Runtime().Shards()
+	for _, shard := range after {
+		if slices.Contains(before, shard) {
+			result.Partitions = append(result.Partitions, shard.Partition())
+		}
+	}
+	return result, err
+}
+
+func (f *Follower) describe(l *image.Link) (result response, err error) {
+	state := f.stateOf(l)
+	seen := state.seen.Load()
+	groups, err := f.usage(l)
+	err = errors.Join(err, f.options.Coordinator().EachGroup(func(id string, members int) {
+		status, known := groups[id]
+		there := seen.groups[id]
+		if known || there.count > 0 || there.members && members > 0 {
+			groups[id] = link.Group{
+				Group: id, Share: status.Share || there.share, Here: status.Here || members > 0, ActiveHere: members > 0,
+				ActiveAtSource: there.members || time.Since(there.movedAt) < activeFor,
+			}
+		}
+	}))
+	maps.DeleteFunc(groups, func(id string, _ link.Group) bool { return !state.selects(id) })
+	if result.Groups = slices.Collect(maps.Values(groups)); seen.err != nil {
+		result.Problem = seen.err.Error()
+	}
+	return result, err
+}
+
+// usage returns the groups that this broker coordinates and that have offsets in the link's topics.
+func (f *Follower) usage(l *image.Link) (map[string]link.Group, error) {
+	img, groups := f.options.Metadata.Image(), map[string]link.Group{}
+	add := func(one group.Committed) {
+		if topic, _ := img.Heading(one.Topic); belongs(topic, l) {
+			here := groups[one.Group].Here || one.LeaderEpoch != sharestate.Copied
+			groups[one.Group] = link.Group{Group: one.Group, Share: one.Share != nil, Here: here}
+		}
+	}
+	return groups, f.eachPosition(add)
+}
+
+func (f *Follower) eachPosition(visit func(group.Committed)) error {
+	coordinator := f.options.Coordinator()
+	return errors.Join(coordinator.EachOffset(visit), group.ShareGroups{Coordinator: coordinator}.EachOffset(visit))
+}

@@ -1,0 +1,4 @@
+// Package groups brings the offsets of consumer groups and share groups over a cluster link. It runs on every group
+// coordinator, and reads the source at each poll, when a group asks for its offsets here, and at a promotion. Package
+// broker/group decides what is stored. Nothing here holds a coordinator's lock while it waits for the source.
+package groups

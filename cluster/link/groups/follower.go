@@ -1,0 +1,224 @@
+package groups
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// followFor is how long after a promotion the groups that have not moved yet still follow the source.
+const followFor = 24 * time.Hour
+
+// Metadata is the node's copy of the cluster metadata.
+type Metadata interface {
+	Image() *image.Image
+	CatchUp(ctx context.Context) error
+}
+
+// Options are the dependencies of a Follower. All are required.
+type Options struct {
+	Logger      *slog.Logger
+	Metadata    Metadata
+	Brokers     rpc.Brokers
+	Source      func(*image.Link) *source.Client
+	Coordinator func() *group.Coordinator
+	Poll        time.Duration
+	Now         func() time.Time // the wall clock
+}
+
+// Follower copies the groups that this broker coordinates. It implements group.Links.
+type Follower struct {
+	// CreateOffsetsTopic creates __consumer_offsets, which a cluster without consumers does not have. Set it before Run.
+	CreateOffsetsTopic func(context.Context) error
+
+	options Options
+	changed chan struct{} // has a token after a change of the links
+	lookups chan func(context.Context)
+	// awaited admits the lookups of consumers, and optional those of admin tools.
+	awaited, optional *limit.Gate
+	hasTopics         atomic.Bool // some topic has a link, which may be deleted
+
+	mu      sync.Mutex // a leaf
+	links   map[identity]*linkState
+	stopped bool
+}
+
+// identity distinguishes a link from an earlier one of the same name.
+type identity struct {
+	name, cluster, groups string
+	createdAt             int64
+}
+
+func identityOf(l *image.Link) identity {
+	return identity{l.Name, l.SourceCluster, l.Groups, l.CreatedAt}
+}
+
+// linkState is what this broker has learned about a link's source. None of it is needed after a restart.
+type linkState struct {
+	selects      func(group string) bool
+	wake         chan struct{}
+	warnings     limit.Log
+	seen         atomic.Pointer[survey]
+	failingSince atomic.Pointer[time.Time] // nil while the source responds
+}
+
+// New returns a Follower, and registers its RPC.
+func New(options Options) *Follower {
+	f := &Follower{
+		options: options, changed: make(chan struct{}, 1), links: map[identity]*linkState{},
+		lookups: make(chan func(context.Context), maxAwaited+maxOptional),
+		awaited: limit.NewGate(maxAwaited), optional: limit.NewGate(maxOptional),
+	}
+	groupsRPC.Serve(options.Brokers, f.serve)
+	return f
+}
+
+// Apply follows the metadata.
+func (f *Follower) Apply(img *image.Image, delta image.Delta) {
+	if !delta.Reset && !delta.LinksChanged {
+		return
+	}
+	found := false
+	for topic := range img.Headings() {
+		if found = topic.Link != nil; found {
+			break
+		}
+	}
+	f.hasTopics.Store(found)
+	signal(f.changed)
+}
+
+func signal(tokens chan struct{}) {
+	select {
+	case tokens <- struct{}{}:
+	default:
+	}
+}
+
+// Run polls each link's source and runs the lookups, until ctx ends.
+func (f *Follower) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	polled := map[*linkState]bool{}
+	for {
+		select {
+		case lookup := <-f.lookups:
+			running.Go(func() { lookup(ctx) })
+		case <-f.changed:
+			current := map[*linkState]bool{}
+			for _, l := range f.options.Metadata.Image().Links() {
+				state := f.stateOf(l)
+				if current[state] = true; !polled[state] {
+					running.Go(func() { f.poll(ctx, identityOf(l), state) })
+				}
+			}
+			for state := range polled {
+				signal(state.wake) // the loop of a deleted link ends
+			}
+			polled = current
+			f.mu.Lock()
+			maps.DeleteFunc(f.links, func(_ identity, state *linkState) bool { return !current[state] })
+			f.mu.Unlock()
+		case <-ctx.Done():
+			f.mu.Lock()
+			f.stopped = true
+			f.mu.Unlock()
+			for len(f.lookups) > 0 {
+				(<-f.lookups)(ctx)
+			}
+			return nil
+		}
+	}
+}
+
+func (f *Follower) stateOf(l *image.Link) *linkState {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	state := f.links[identityOf(l)]
+	if state == nil {
+		selection, err := link.Select(l) // the link's creation has checked the patterns
+		state = &linkState{
+			selects: func(group string) bool { return err == nil && selection.Group(group) },
+			wake:    make(chan struct{}, 1), warnings: limit.Log{Lines: 3, Interval: 5 * time.Minute},
+		}
+		state.seen.Store(&survey{})
+		f.links[identityOf(l)] = state
+	}
+	return state
+}
+
+func (f *Follower) warn(l *image.Link, message string, args ...any) {
+	if allowed, _ := f.stateOf(l).warnings.Allow(); allowed {
+		f.options.Logger.With("link", l.Name).Warn(message, args...)
+	}
+}
+
+// belongs reports whether a topic is of a link, and not of an earlier one with another source.
+func belongs(topic image.Heading, l *image.Link) bool {
+	return topic.Link != nil && topic.Link.Name == l.Name && topic.Link.SourceCluster == l.SourceCluster
+}
+
+// reads reports whether the link reads offsets in a topic at its source now.
+func (f *Follower) reads(topic image.Heading, l *image.Link) bool {
+	if !belongs(topic, l) {
+		return false
+	}
+	if topic.Linked() {
+		return topic.Link.Is(image.LinkCopying) || topic.Link.Is(image.LinkSealed) && topic.Link.Before != image.LinkStopped
+	}
+	return !l.Paused && !topic.Link.Forced && f.options.Now().Sub(time.UnixMilli(topic.Link.PromotedAt)) < followFor
+}
+
+// Partition implements group.Links.
+func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartition) {
+	img := f.options.Metadata.Image()
+	if len(img.Links()) == 0 && !f.hasTopics.Load() {
+		return linked
+	}
+	topic, _ := img.Heading(tp.Topic)
+	p, found := img.Partition(tp)
+	if !found || topic.Link == nil {
+		return linked
+	}
+	linked.Linked, linked.LeaderEpoch = topic.Linked() && !topic.Link.Is(image.LinkEnding), p.Epoch
+	if linked.Linked {
+		linked.LinkedAt = topic.Link.LinkedAt
+	}
+	if linked.PromotedAt = topic.Link.PromotedAt; int(tp.Partition) < len(topic.Link.Cuts) {
+		linked.CutOffset, linked.CutEpoch = topic.Link.Cuts[tp.Partition].Offset, topic.Link.Cuts[tp.Partition].Epoch
+	} else {
+		linked.PromotedAt = 0 // it was added later
+	}
+	return linked
+}
+
+// Follows implements group.Links.
+func (f *Follower) Follows(id, name string) bool {
+	img := f.options.Metadata.Image()
+	return slices.ContainsFunc(img.Links(), func(l *image.Link) bool {
+		topic, _ := img.Heading(name)
+		return (name == "" || belongs(topic, l) && (topic.Linked() || f.reads(topic, l))) && f.stateOf(l).selects(id)
+	})
+}
+
+// Retains implements group.Links.
+func (f *Follower) Retains(id, name string) bool {
+	img := f.options.Metadata.Image()
+	topic, _ := img.Heading(name)
+	return slices.ContainsFunc(img.Links(), func(l *image.Link) bool {
+		state := f.stateOf(l)
+		return belongs(topic, l) && state.selects(id) && !state.seen.Load().groups[id].absent
+	})
+}

@@ -1,0 +1,171 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// Each lookup in progress has a connection to the source. Beyond these limits consumers retry, and admin tools get
+	// the last copy.
+	maxAwaited  = 128
+	maxOptional = 4
+	// A response waits this long for the source, and delays the client's heartbeats meanwhile.
+	awaitedTimeout  = 5 * time.Second
+	optionalTimeout = 2 * time.Second
+	storeTimeout    = 5 * time.Second
+	// newGroupAfter is how long a source must have failed before a group without any copy counts as a new one.
+	newGroupAfter = 30 * time.Second
+)
+
+// LookUp implements group.Links.
+func (f *Follower) LookUp(lookup group.Lookup, then func(context.Context, []group.SourceOffset, error)) bool {
+	gate := f.awaited
+	if lookup.Topics == nil {
+		gate = f.optional
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stopped || !gate.TryEnter() {
+		return false
+	}
+	f.lookups <- func(ctx context.Context) { // the channel has room for all that the gates admit
+		defer gate.Leave()
+		var offsets []group.SourceOffset
+		var failure error
+		img := f.options.Metadata.Image()
+		for _, l := range img.Links() {
+			if failure == nil && f.stateOf(l).selects(lookup.Group) {
+				found, err := f.lookUpAt(ctx, img, l, lookup)
+				offsets, failure = append(offsets, found...), err
+			}
+		}
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		then(ctx, offsets, failure)
+	}
+	return true
+}
+
+// lookUpAt returns an error only if the group must wait. Without offsets, the last copy counts.
+func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
+) ([]group.SourceOffset, error) {
+	state, timeout := f.stateOf(l), optionalTimeout
+	partitions, required := f.partitionsOf(img, l, lookup.Topics)
+	since := state.failingSince.Load()
+	switch {
+	case len(partitions) == 0 && (lookup.Topics != nil || !f.readsAny(img, l)), !required && since != nil:
+		return nil, nil
+	case required:
+		timeout = awaitedTimeout
+	}
+	reading, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	read := f.read(reading, l, []string{lookup.Group}, lookup.Share, source.CommitQuery{Partitions: partitions})
+	switch err := read[lookup.Group].err; {
+	case err == nil || !required || ctx.Err() != nil:
+		return read[lookup.Group].offsets, ctx.Err()
+	case !lookup.HasCopy && errors.Is(err, source.ErrUnsupported) && lookup.Share:
+		return nil, nil
+	case !lookup.HasCopy && (errors.Is(err, kafka.GroupAuthorizationFailed) ||
+		since != nil && time.Since(*since) >= newGroupAfter):
+		f.warn(l, "failed to look up a group at the source; it starts as a new group", "group", lookup.Group, "err", err)
+		return nil, nil
+	default:
+		f.warn(l, "failed to read a group's offsets at the source; it waits until the source responds, or the link is "+
+			"paused or promoted", "group", lookup.Group, "err", err)
+		return nil, err
+	}
+}
+
+// partitionsOf returns the partitions of those topics that the link reads, and whether any of them is not promoted.
+func (f *Follower) partitionsOf(img *image.Image, l *image.Link, topics []string) (
+	partitions []kafka.TopicPartition, linked bool,
+) {
+	for _, name := range topics {
+		if topic, _ := img.Heading(name); f.reads(topic, l) {
+			linked = linked || topic.Linked()
+			for index := range topic.PartitionCount {
+				partitions = append(partitions, kafka.TopicPartition{Topic: name, Partition: index})
+			}
+		}
+	}
+	return partitions, linked
+}
+
+func (f *Follower) readsAny(img *image.Image, l *image.Link) bool {
+	for topic := range img.Headings() {
+		if f.reads(topic, l) {
+			return true
+		}
+	}
+	return false
+}
+
+// reading is one group's offsets at the source.
+type reading struct {
+	offsets []group.SourceOffset // in the topics that the link reads
+	absent  bool                 // it has none in any topic
+	err     error
+}
+
+// read returns a reading for each group.
+func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share bool, query source.CommitQuery,
+) map[string]reading {
+	client, img := f.options.Source(l), f.options.Metadata.Image()
+	var results map[string]source.Result[[]source.Commit]
+	if share {
+		results = client.ShareStarts(ctx, ids)
+	} else {
+		results = client.QueryCommits(ctx, ids, query)
+	}
+	topics := map[string]image.Heading{}
+	for _, result := range results {
+		for _, commit := range result.Value {
+			if topic, _ := img.Heading(commit.Topic); f.reads(topic, l) {
+				topics[topic.Name] = topic
+			}
+		}
+	}
+	err := dropRecreated(ctx, client, topics)
+	readings := make(map[string]reading, len(ids))
+	for id, result := range results {
+		one := reading{err: errors.Join(result.Err, err), absent: result.Err == nil && len(result.Value) == 0}
+		for _, commit := range result.Value {
+			topic, found := topics[commit.Topic]
+			if found && topic.Has(commit.Partition) && (topic.Linked() || int(commit.Partition) < len(topic.Link.Cuts)) {
+				one.offsets = append(one.offsets, group.SourceOffset{
+					TopicPartition: commit.TopicPartition, TopicID: topic.ID, Offset: commit.Offset, Metadata: commit.Metadata,
+					Pending: commit.Pending,
+				})
+			}
+		}
+		readings[id] = one
+	}
+	return readings
+}
+
+// dropRecreated removes the topics whose name has passed to another topic at the source, or all after an error. The
+// link stops such a topic only at its next poll.
+func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.Heading) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	metadata, err := client.Metadata(ctx, slices.Sorted(maps.Keys(topics)))
+	maps.DeleteFunc(topics, func(name string, topic image.Heading) bool {
+		if err != nil {
+			return true
+		}
+		there := metadata.Topic(name)
+		return there != nil && !there.ID.IsZero() && !topic.Link.SourceID.IsZero() && there.ID != topic.Link.SourceID
+	})
+	return err
+}

@@ -1,0 +1,203 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// roundTimeout is enough for thousands of groups at a distant source that takes one request for each.
+	roundTimeout = 10 * time.Minute
+	// idlePoll is the interval of a link that reads nothing. A new coordinator may still have cuts to store.
+	idlePoll = time.Minute
+	// maxStoring groups wait for __consumer_offsets at a time.
+	maxStoring = 64
+)
+
+// survey is the result of a round. It is not changed afterwards.
+type survey struct {
+	groups map[string]sourceGroup // that this broker coordinates
+	err    error
+}
+
+type sourceGroup struct {
+	share, listed, members bool
+	absent                 bool      // the source has confirmed that it has no offsets
+	count                  int       // of its offsets in the link's topics
+	sum                    int64     // of those offsets
+	movedAt                time.Time // when the sum last changed
+}
+
+// poll copies a link's groups until the link is deleted.
+func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
+	for {
+		img, wait := f.options.Metadata.Image(), max(idlePoll, f.options.Poll)
+		l, found := img.Link(id.name)
+		if !found || identityOf(l) != id {
+			return
+		}
+		round, cancel := context.WithTimeout(ctx, roundTimeout)
+		seen, err := &survey{}, f.storeCuts(round, l)
+		if f.readsAny(img, l) {
+			seen, wait = f.copyAll(round, l, nil), f.options.Poll
+		}
+		cancel()
+		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.Heading.Linked) {
+			seen.err = nil // the source may be switched off now
+		}
+		// A single failure is normal when a coordinator moves.
+		if seen.err = cmp.Or(err, seen.err); state.seen.Swap(seen).err != nil && seen.err != nil && ctx.Err() == nil {
+			f.warn(l, "failed to copy group offsets; retrying", "err", seen.err)
+		}
+		if retry.SleepUntil(ctx, wait, state.wake) != nil {
+			return
+		}
+	}
+}
+
+// copyAll copies the groups that this broker coordinates. It fails if an offset in one of the final topics is pending.
+func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]bool) *survey {
+	state, start := f.stateOf(l), time.Now()
+	listed, err := f.options.Source(l).Groups(ctx)
+	if err != nil && len(listed) == 0 {
+		state.failingSince.CompareAndSwap(nil, &start)
+		return &survey{err: fmt.Errorf("list the source's groups: %w", err)}
+	}
+	state.failingSince.Store(nil)
+	// A list omits the groups whose coordinator is down, so those that are known here are asked for too.
+	here, scanErr := f.usage(l)
+	seen := &survey{groups: map[string]sourceGroup{}, err: cmp.Or(err, scanErr)}
+	for id, status := range here {
+		seen.groups[id] = sourceGroup{share: status.Share}
+	}
+	for _, one := range listed {
+		seen.groups[one.ID] = sourceGroup{share: one.Type == source.ShareGroup, listed: true, members: one.Active}
+	}
+	maps.DeleteFunc(seen.groups, func(id string, _ sourceGroup) bool { return !state.selects(id) })
+	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(seen.groups) > 0 {
+		if err := f.CreateOffsetsTopic(ctx); err != nil {
+			return &survey{err: err}
+		}
+	}
+	ids := slices.Sorted(maps.Keys(seen.groups))
+	f.options.Coordinator().Runtime().AwaitLoaded(ctx, ids...)
+	copies, byKind := map[string]group.Copy{}, map[bool][]string{}
+	for _, id := range ids {
+		if copies[id], err = f.options.Coordinator().StartCopy(id); err != nil {
+			delete(seen.groups, id)
+			continue
+		}
+		byKind[seen.groups[id].share] = append(byKind[seen.groups[id].share], id)
+	}
+	// A poll takes the last committed offsets: those of a busy transactional group are pending most of the time.
+	readings := f.read(ctx, l, byKind[false], false, source.CommitQuery{Unstable: final == nil})
+	maps.Copy(readings, f.read(ctx, l, byKind[true], true, source.CommitQuery{}))
+	f.readFirstOffsets(ctx, l, seen, readings, final)
+	seen.note(readings, state.seen.Load())
+	seen.err = cmp.Or(seen.err, eachGroup(readings, func(id string, read reading) error {
+		return store(ctx, copies[id], seen.groups[id], read, final)
+	}))
+	return seen
+}
+
+// readFirstOffsets asks again for the groups that exist without any offset. Their first ones may be pending, which the
+// source reports only for named partitions.
+func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *survey, readings map[string]reading,
+	final map[string]bool,
+) {
+	const maxOffsets = 100_000 // in one response
+	partitions, _ := f.partitionsOf(f.options.Metadata.Image(), l, slices.Sorted(maps.Keys(final)))
+	if len(partitions) == 0 {
+		return
+	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(readings)), func(id string) bool {
+		return !readings[id].absent || !seen.groups[id].listed || seen.groups[id].share
+	})
+	for chunk := range slices.Chunk(ids, max(maxOffsets/len(partitions), 1)) {
+		maps.Copy(readings, f.read(ctx, l, chunk, false, source.CommitQuery{Partitions: partitions}))
+	}
+}
+
+func store(ctx context.Context, copying group.Copy, there sourceGroup, read reading, final map[string]bool) error {
+	switch {
+	case errors.Is(read.err, source.ErrUnsupported), !there.listed && errors.Is(read.err, kafka.GroupAuthorizationFailed):
+		return nil // the link cannot see the group
+	case read.err != nil || len(read.offsets) == 0:
+		return read.err
+	case there.share:
+		return copying.StoreStarts(ctx, read.offsets)
+	}
+	var topics []string // sorted like the offsets
+	for _, one := range read.offsets {
+		if final[one.Topic] {
+			topics = append(topics, one.Topic)
+		}
+	}
+	pending, err := copying.Final(slices.Compact(topics)).Store(ctx, read.offsets)
+	for _, one := range pending {
+		if final[one.Topic] {
+			return fmt.Errorf("its offset in %s is in an open transaction at the source", one.TopicPartition)
+		}
+	}
+	return err
+}
+
+// note records which groups have committed since the round before. A consumer may do so without being a member.
+func (s *survey) note(readings map[string]reading, before *survey) {
+	for id, read := range readings {
+		one, last := s.groups[id], before.groups[id]
+		one.absent, one.count, one.movedAt = read.absent, len(read.offsets), last.movedAt
+		for _, offset := range read.offsets {
+			one.sum += offset.Offset
+		}
+		if one.count > 0 && (last.absent || one.count == last.count && one.sum != last.sum) {
+			one.movedAt = time.Now()
+		}
+		s.groups[id] = one
+	}
+}
+
+// storeCuts stores the effect of the link's promotions on the groups that this broker coordinates.
+func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
+	topics := f.options.Metadata.Image().LinkTopics(l.Name)
+	if !slices.ContainsFunc(topics, func(topic image.Heading) bool { return topic.Link.PromotedAt > 0 }) {
+		return nil
+	}
+	here, err := f.usage(l)
+	return cmp.Or(err, eachGroup(here, func(id string, _ link.Group) error {
+		copying, err := f.options.Coordinator().StartCopy(id)
+		if err != nil {
+			return err
+		}
+		return copying.StoreCuts(ctx)
+	}))
+}
+
+// eachGroup calls a function for all groups, and returns the first error.
+func eachGroup[V any](groups map[string]V, do func(id string, value V) error) error {
+	var running errgroup.Group
+	running.SetLimit(maxStoring)
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		running.Go(func() error {
+			if err := do(id, groups[id]); err != nil {
+				return fmt.Errorf("group %q: %w", id, err)
+			}
+			return nil
+		})
+	}
+	return running.Wait()
+}

@@ -1,0 +1,234 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The functions of this file are pure. Most return blockers: sentences that say why topics cannot be promoted yet.
+
+type offsets = map[kafka.TopicPartition]source.Result[source.Offset]
+
+// sourceView is what the source has said about some topics.
+type sourceView struct {
+	metadata  *source.Metadata
+	ends      offsets
+	epochEnds offsets // for the leader epoch of our last batch
+}
+
+// diverges reports whether the source has said that it lacks the last batch of a log.
+func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
+	end, asked := v.epochEnds[tp]
+	return asked && end.Err == nil && end.Value.Offset >= 0 &&
+		(end.Value.Offset < r.End || end.Value.LeaderEpoch < r.LastEpoch)
+}
+
+// lastEpochs returns the leader epoch of each log's last batch, where the source has reported an end with an epoch.
+// One without has an old message format, whose batches get their epoch here.
+func (l logs) lastEpochs(topics []image.Heading, ends offsets) map[kafka.TopicPartition]kafka.LeaderEpoch {
+	epochs := map[kafka.TopicPartition]kafka.LeaderEpoch{}
+	for _, tp := range partitionsOf(topics...) {
+		if r := l[tp]; r != nil && r.LastEpoch >= 0 && ends[tp].Err == nil && ends[tp].Value.LeaderEpoch >= 0 {
+			epochs[tp] = r.LastEpoch
+		}
+	}
+	return epochs
+}
+
+func noReport(tp kafka.TopicPartition) string {
+	return fmt.Sprintf("%s has no responding leader in this cluster", tp)
+}
+
+func (l logs) unreported(topics []image.Heading) (blockers []string) {
+	for _, tp := range partitionsOf(topics...) {
+		if l[tp] == nil {
+			blockers = append(blockers, noReport(tp))
+		}
+	}
+	return blockers
+}
+
+// unsettled names the partitions whose end might still change in an election.
+func (l logs) unsettled(topics []image.Heading) []string {
+	blockers := l.unreported(topics)
+	for _, tp := range partitionsOf(topics...) {
+		if r := l[tp]; r != nil && (!r.Settled || r.HighWatermark != r.End) {
+			blockers = append(blockers, fmt.Sprintf("%s is not fully replicated in this cluster yet", tp))
+		}
+	}
+	return blockers
+}
+
+func (l logs) transactions(topics []image.Heading) (all []Transaction) {
+	for _, tp := range partitionsOf(topics...) {
+		if r := l[tp]; r != nil {
+			for _, open := range r.Open {
+				all = append(all, Transaction{TopicPartition: tp, OpenTransaction: open})
+			}
+		}
+	}
+	return all
+}
+
+func (l logs) undecided(topics []image.Heading, now time.Time) (blockers []string) {
+	for _, open := range l.transactions(topics) {
+		blockers = append(blockers, fmt.Sprintf("producer %d has an open transaction in %s from offset %d, last written "+
+			"%s ago", open.ProducerID, open.TopicPartition, open.FirstOffset,
+			max(now.Sub(time.UnixMilli(open.Timestamp)), 0).Round(time.Second)))
+	}
+	return blockers
+}
+
+// replaced reports whether the source has another topic under the name than the one that was copied.
+func replaced(topic image.Heading, from *source.Topic) bool {
+	if id := topic.Link.SourceID; !id.IsZero() && !from.ID.IsZero() {
+		return id != from.ID
+	}
+	return from.Err == nil && len(from.Partitions) < int(topic.PartitionCount)
+}
+
+// gone reports whether the source, asked for a topic by name, has said that it was deleted or recreated.
+func gone(topic image.Heading, from *source.Topic) bool {
+	return from != nil && (errors.Is(from.Err, kafka.UnknownTopicOrPartition) || replaced(topic, from))
+}
+
+// differing names the partitions whose committed records are not exactly the source's.
+func (l logs) differing(topics []image.Heading, view sourceView) (blockers []string) {
+	for _, topic := range topics {
+		switch from := view.metadata.Topic(topic.Name); {
+		case from == nil || gone(topic, from):
+			blockers = append(blockers, fmt.Sprintf("topic %s: %s", topic.Name, stopText(image.StopGone)))
+		case from.Err != nil:
+			blockers = append(blockers, fmt.Sprintf("the source does not describe topic %s: %v", topic.Name, from.Err))
+		case len(from.Partitions) != int(topic.PartitionCount):
+			blockers = append(blockers, fmt.Sprintf("topic %s has %d partitions at the source, and %d here", topic.Name,
+				len(from.Partitions), topic.PartitionCount))
+		default:
+			for i, tp := range partitionsOf(topic) {
+				if text := difference(tp, l[tp], from.Partitions[i].LeaderEpoch, view); text != "" {
+					if topic.Link.Is(image.LinkPaused) {
+						text += ", and it is paused"
+					}
+					blockers = append(blockers, text)
+				}
+			}
+		}
+	}
+	return blockers
+}
+
+func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoch, view sourceView) string {
+	end, epochEnd := view.ends[tp], view.epochEnds[tp]
+	switch {
+	case r == nil:
+		return noReport(tp)
+	case r.Stop != "":
+		return fmt.Sprintf("%s is stopped: %s", tp, r.Reason)
+	case end.Err != nil:
+		return fmt.Sprintf("the end offset of %s at the source is unknown: %v", tp, end.Err)
+	case r.HighWatermark < end.Value.Offset && !breakage.LinkPromotesEarly:
+		return fmt.Sprintf("%s is %d records behind the source", tp, end.Value.Offset-r.HighWatermark)
+	case epochEnd.Err != nil:
+		return fmt.Sprintf("the leader epochs of %s at the source are unknown: %v", tp, epochEnd.Err)
+	case r.End > end.Value.Offset, sourceEpoch >= 0 && r.LastEpoch > sourceEpoch, view.diverges(tp, r):
+		return fmt.Sprintf("%s has records that the source does not have", tp)
+	}
+	return ""
+}
+
+// growing names the partitions whose end at the source may differ between two reads.
+func growing(topics []image.Heading, before, after offsets) (blockers []string) {
+	for _, tp := range partitionsOf(topics...) {
+		switch a, b := before[tp], after[tp]; {
+		case b.Err != nil: // differing names it
+		case a.Err != nil:
+			blockers = append(blockers, fmt.Sprintf("failed to read the end offset of %s at the source: %v", tp, a.Err))
+		case a.Value.Offset != b.Value.Offset:
+			blockers = append(blockers, fmt.Sprintf("a producer still writes to %s at the source", tp))
+		}
+	}
+	return blockers
+}
+
+// producers returns the transactional producers that have written to some topics.
+func (l logs) producers(topics []image.Heading) map[int64]bool {
+	ids := map[int64]bool{}
+	for _, tp := range partitionsOf(topics...) {
+		if r := l[tp]; r != nil {
+			for _, id := range r.Producers {
+				ids[id] = true
+			}
+		}
+	}
+	return ids
+}
+
+// torn names the partitions that may lack their part of a transaction of some producers. behind has the source's
+// producers of the partitions that are behind.
+func (l logs) torn(topics []image.Heading, ids map[int64]bool,
+	behind map[kafka.TopicPartition]source.Result[[]source.Producer],
+) (blockers []string) {
+	for _, tp := range partitionsOf(topics...) {
+		at := behind[tp]
+		switch r := l[tp]; {
+		case r != nil && slices.ContainsFunc(r.Open, func(open OpenTransaction) bool { return ids[open.ProducerID] }):
+			blockers = append(blockers, fmt.Sprintf("a producer of these topics has an open transaction in %s", tp))
+		case at.Err != nil || slices.ContainsFunc(at.Value, func(p source.Producer) bool { return ids[p.ID] }):
+			blockers = append(blockers, fmt.Sprintf("%s is behind, and may share transactions with these topics", tp))
+		}
+	}
+	return blockers
+}
+
+// reconcile sets the outcome of open transactions. The parts of one producer epoch may belong to the same transaction,
+// so none is committed while the source's decision about another is unknown.
+func reconcile(open []Transaction, decisions []source.Decision) (explanations []string) {
+	producer := func(i int) [2]int64 { return [2]int64{open[i].ProducerID, int64(open[i].ProducerEpoch)} }
+	unknown := map[[2]int64]bool{}
+	for i, decision := range decisions {
+		unknown[producer(i)] = unknown[producer(i)] || !decision.Known
+	}
+	for i, decision := range decisions {
+		outcome := "aborted"
+		if open[i].Committed = decision.Commit && !unknown[producer(i)]; open[i].Committed {
+			outcome = "committed"
+		} else if decision.Commit {
+			decision.Reason += ", but its outcome in another partition is unknown"
+		}
+		explanations = append(explanations, fmt.Sprintf("the transaction of producer %d in %s was %s: %s",
+			open[i].ProducerID, open[i].TopicPartition, outcome, decision.Reason))
+	}
+	return explanations
+}
+
+// epochMargin separates our leader epochs from those of later elections at the source, so that a link in the other
+// direction can tell where the logs diverge.
+const epochMargin = 1000
+
+// cuts returns where the copy of each partition ends. view may be empty.
+func (l logs) cuts(topic image.Heading, view sourceView) []image.LinkCut {
+	cuts := make([]image.LinkCut, topic.PartitionCount)
+	var from *source.Topic
+	if view.metadata != nil {
+		from = view.metadata.Topic(topic.Name)
+	}
+	for i, tp := range partitionsOf(topic) {
+		r := l[tp]
+		cuts[i] = image.LinkCut{Offset: r.End, Epoch: r.LeaderEpoch + epochMargin, SourceEnd: max(r.End, r.SourceEnd)}
+		if from == nil || i >= len(from.Partitions) || topic.Link.Reason != "" || replaced(topic, from) {
+			continue
+		}
+		cuts[i].Epoch = max(cuts[i].Epoch, from.Partitions[i].LeaderEpoch+epochMargin)
+		if end, asked := view.ends[tp]; asked && end.Err == nil {
+			cuts[i].SourceEnd = end.Value.Offset
+		}
+	}
+	return cuts
+}

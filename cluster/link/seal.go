@@ -1,0 +1,92 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// settleTimeout bounds the wait for all replicas to enter a new leader epoch and commit what the leader has.
+const settleTimeout = 15 * time.Second
+
+// enter takes the turn, and unseals what a failure has left sealed. leave does the same before it returns the turn.
+func (t *task) enter(ctx context.Context) (leave func(), err error) {
+	if err := t.turn.Enter(ctx); err != nil {
+		return nil, err
+	}
+	if err := t.unseal(ctx); err != nil {
+		t.turn.Leave()
+		return nil, err
+	}
+	return func() {
+		if t.unseal(ctx) != nil {
+			signal(t.changed)
+		}
+		t.turn.Leave()
+	}, nil
+}
+
+// seal applies changes to LinkSealed. It returns the sealed topics and their final logs, or else why it has none.
+func (t *task) seal(ctx context.Context, changes []command.LinkChange) (
+	topics []image.Heading, final logs, blockers []string, err error,
+) {
+	if err := t.propose(ctx, command.ChangeLink{Topics: changes}); err != nil {
+		return nil, nil, nil, err
+	}
+	img := t.Metadata.Image()
+	for _, change := range changes {
+		topic, _ := img.HeadingByID(change.ID)
+		if !topic.Link.Is(image.LinkSealed) {
+			return nil, nil, nil, fmt.Errorf("the controller has changed: %w", kafka.InvalidUpdateVersion)
+		}
+		topics = append(topics, topic)
+	}
+	final, blockers = t.await(ctx, topics, func(l logs) []string { return l.unsettled(topics) })
+	return topics, final, blockers, nil
+}
+
+// await collects reports until nothing blocks, or the time is over.
+func (t *task) await(ctx context.Context, topics []image.Heading, blocking func(logs) []string) (logs, []string) {
+	backoff, start := retry.Backoff{Min: 5 * time.Millisecond, Max: 250 * time.Millisecond}, time.Now()
+	for {
+		found := t.collect(ctx, topics, ReportRequest{Flush: true, Examine: true})
+		blockers := blocking(found)
+		if len(blockers) == 0 || time.Since(start) > settleTimeout || retry.Sleep(ctx, backoff.Next()) != nil {
+			return found, blockers
+		}
+	}
+}
+
+func (t *task) unseal(ctx context.Context) error {
+	var cmd command.ChangeLink
+	for _, topic := range inState(t.Metadata.Image().LinkTopics(t.name), image.LinkSealed) {
+		cmd.Topics = append(cmd.Topics,
+			command.LinkChange{ID: topic.ID, Revision: topic.Link.Revision, Link: topic.Link.Unsealed()})
+	}
+	return t.propose(ctx, cmd)
+}
+
+// repair unseals topics, and opens those whose leaders have ended all transactions. The caller holds the turn.
+func (t *task) repair(ctx context.Context) (blockers []string, err error) {
+	if err := t.unseal(ctx); err != nil {
+		return nil, err
+	}
+	ending := inState(t.Metadata.Image().LinkTopics(t.name), image.LinkEnding)
+	if blockers := t.unended(ending)(t.collect(ctx, ending, ReportRequest{Flush: true})); len(blockers) > 0 {
+		return blockers, nil
+	}
+	var cmd command.ChangeLink
+	for _, topic := range ending {
+		cmd.Topics = append(cmd.Topics, changeTo(topic, image.LinkOpen, ""))
+	}
+	return nil, t.propose(ctx, cmd)
+}
+
+func (t *task) unended(topics []image.Heading) func(logs) []string {
+	return func(l logs) []string { return append(l.unsettled(topics), l.undecided(topics, t.Now())...) }
+}

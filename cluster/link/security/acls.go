@@ -1,0 +1,118 @@
+package security
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// planACLs returns the source's ACLs to add, DENY first, and describes those that it holds back. With a DENY it holds
+// back each ALLOW that the DENY restricts, so that no client gets more permissions than it has at the source.
+func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser string) (
+	add []access.ACL, held []string,
+) {
+	missing, granted := compare(img, policy, theirs)
+	var open []string
+	if policy.AllowWithoutACL && len(missing) > 0 {
+		open = openTopics(img)
+	}
+	var denials []access.ACL // that are held back
+	for _, rule := range missing {
+		allows, against, verb := rule.Permission == access.Allow, granted, "it would override"
+		if allows {
+			against, verb = denials, "it is restricted by"
+		}
+		if allows && (rule.Principal == linkUser || rule.Operation == access.ClusterAction) {
+			continue // neither the link nor the source's brokers are clients of this cluster
+		}
+		var reason string
+		conflict := slices.IndexFunc(against, func(other access.ACL) bool { return overlap(rule, other) })
+		switch err := cmp.Or(rule.Validate(), acl.CheckHost(rule.Host)); {
+		case err != nil:
+			reason = err.Error()
+		case conflict >= 0:
+			reason = fmt.Sprint(verb, " ", against[conflict])
+		case policy.AllowWithoutACL && closes(img, rule, open):
+			reason = "it would close a resource that allow.everyone.if.no.acl.found leaves open"
+		default:
+			add = append(add, rule)
+			continue
+		}
+		if held = append(held, fmt.Sprintf("%s (%s)", rule, reason)); !allows {
+			denials = append(denials, rule)
+		}
+	}
+	return add, held
+}
+
+// compare returns the ACLs that only the source has, DENY first, and the permissions that only this cluster grants.
+func compare(img *image.Image, policy acl.Policy, theirs []access.ACL) (missing, granted []access.ACL) {
+	lacking := make(map[access.ACL]bool, len(theirs))
+	for _, rule := range theirs {
+		lacking[rule] = true
+	}
+	for rule := range img.ACLs() {
+		if !lacking[rule] && rule.Permission == access.Allow && !slices.Contains(policy.SuperUsers, rule.Principal) {
+			granted = append(granted, rule)
+		}
+		delete(lacking, rule)
+	}
+	missing = slices.DeleteFunc(slices.Clone(theirs), func(rule access.ACL) bool { return !lacking[rule] })
+	slices.SortStableFunc(missing, func(a, b access.ACL) int { return cmp.Compare(a.Permission, b.Permission) })
+	return missing, granted
+}
+
+// overlap reports whether a DENY and an ALLOW, in either order, may apply to the same request.
+func overlap(a, b access.ACL) bool {
+	if a.Permission == access.Allow {
+		a, b = b, a
+	}
+	return a.Resource.Type == b.Resource.Type &&
+		(a.Principal == b.Principal || a.Principal == access.Everybody || b.Principal == access.Everybody) &&
+		(covers(a, b.Resource.Name) || covers(b, a.Resource.Name)) &&
+		restricts(a.Operation, b.Operation)
+}
+
+// restricts reports whether a denied operation is one that an allowed operation includes.
+func restricts(denied, allowed access.Operation) bool {
+	describing := []access.Operation{access.Read, access.Write, access.Delete, access.Alter}
+	return denied == allowed || denied == access.All || allowed == access.All ||
+		denied == access.Describe && slices.Contains(describing, allowed) ||
+		denied == access.DescribeConfigs && allowed == access.AlterConfigs
+}
+
+func covers(rule access.ACL, name string) bool {
+	if rule.Pattern == access.Prefixed {
+		return strings.HasPrefix(name, rule.Resource.Name)
+	}
+	return rule.Resource.Name == name || rule.Resource.Name == access.Wildcard
+}
+
+// openTopics returns the sorted names of this cluster's own topics that no ACL covers.
+func openTopics(img *image.Image) (names []string) {
+	for topic := range img.Headings() {
+		if topic.Link == nil && !kafka.IsInternalTopic(topic.Name) && len(img.RulesOn(nil, acl.Topic(topic.Name))) == 0 {
+			names = append(names, topic.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// closes reports whether a rule would be the first on the cluster, on all names of a type, or on an open topic.
+func closes(img *image.Image, rule access.ACL, open []string) bool {
+	switch {
+	case rule.Resource.Type == access.Cluster || rule.Resource.Name == access.Wildcard:
+		return len(img.RulesOn(nil, rule.Resource)) == 0
+	case rule.Resource.Type == access.Topic:
+		at, _ := slices.BinarySearch(open, rule.Resource.Name)
+		return at < len(open) && covers(rule, open[at])
+	}
+	return false
+}

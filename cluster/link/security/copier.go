@@ -1,0 +1,109 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// perCommand keeps a command small.
+	perCommand = 1000
+	// maxListed bounds the rules that an error names.
+	maxListed = 5
+)
+
+// Metadata is the cluster metadata.
+type Metadata interface {
+	Image() *image.Image
+	Propose(ctx context.Context, c command.Command) (any, error)
+}
+
+// Copier copies ACLs and quotas. All fields are required.
+type Copier struct {
+	Logger   *slog.Logger
+	Metadata Metadata
+	Source   func(*image.Link) *source.Client
+	Policy   acl.Policy
+}
+
+// Copy adds the ACLs and quotas that the link asks for. Its error also names those that it has held back.
+func (c Copier) Copy(ctx context.Context, l *image.Link) error {
+	var errs []error
+	if l.ACLs && l.Active() {
+		errs = append(errs, c.copyACLs(ctx, l))
+	}
+	if l.Quotas && l.Active() {
+		errs = append(errs, c.copyQuotas(ctx, l))
+	}
+	return errors.Join(errs...)
+}
+
+func (c Copier) copyACLs(ctx context.Context, l *image.Link) error {
+	if !c.Policy.Enabled {
+		return errors.New("ACLs are not copied, because this cluster does not enforce any: set authorizer.class.name")
+	}
+	client := c.Source(l)
+	theirs, err := client.ACLs(ctx)
+	if err != nil {
+		return fmt.Errorf("read the source's ACLs, which requires Describe on its cluster: %w", err)
+	}
+	add, held := planACLs(c.Metadata.Image(), c.Policy, theirs, "User:"+client.User())
+	for chunk := range slices.Chunk(add, perCommand) {
+		if _, err := c.Metadata.Propose(ctx, command.AlterACLs{Add: chunk}); err != nil {
+			return fmt.Errorf("store the source's ACLs: %w", err)
+		}
+		for _, rule := range chunk {
+			c.Logger.Info("copied an ACL", "link", l.Name, "acl", rule.String())
+		}
+	}
+	return heldBack("ACLs", "firn acl", held)
+}
+
+func (c Copier) copyQuotas(ctx context.Context, l *image.Link) error {
+	client := c.Source(l)
+	theirs, err := client.Quotas(ctx)
+	if err != nil {
+		return fmt.Errorf("read the source's quotas, which requires Kafka 2.6 and DescribeConfigs on its cluster: %w", err)
+	}
+	add, held := planQuotas(c.Metadata.Image(), theirs, client.User(), source.ClientID(l.Name))
+	for chunk := range slices.Chunk(add, perCommand) {
+		if _, err := c.Metadata.Propose(ctx, command.AlterQuotas{Quotas: chunk}); err != nil {
+			return fmt.Errorf("store the source's quotas: %w", err)
+		}
+		for _, quota := range chunk {
+			c.Logger.Info("copied a quota", "link", l.Name, "quota", quota.String())
+		}
+	}
+	return heldBack("quotas", "firn quota", held)
+}
+
+func planQuotas(img *image.Image, theirs []access.Quota, user, clientID string) (add []access.Quota, held []string) {
+	for _, quota := range theirs {
+		switch err := quota.Validate(); {
+		case quota.Entity.User == access.Named(user) || quota.Entity.ClientID == access.Named(clientID):
+		case err != nil:
+			held = append(held, fmt.Sprintf("%s (%v)", quota, err))
+		case quota.Value > 0 && img.Quota(quota.Entity, quota.Key) == 0:
+			add = append(add, quota)
+		}
+	}
+	return add, held
+}
+
+func heldBack(kind, tool string, held []string) error {
+	if len(held) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d of the source's %s are not copied; add those that you want with `%s`: %s", len(held), kind, tool,
+		strings.Join(held[:min(len(held), maxListed)], "; "))
+}

@@ -1,0 +1,44 @@
+package link
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/pattern"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Selection holds the compiled patterns of a link.
+type Selection struct {
+	topics, exclude, groups *regexp.Regexp // nil for an empty pattern
+}
+
+// Select compiles the patterns of a link.
+func Select(link *image.Link) (s Selection, err error) {
+	for _, p := range []struct {
+		option, text string
+		into         **regexp.Regexp
+	}{{"topics", link.Topics, &s.topics}, {"exclude", link.Exclude, &s.exclude}, {"groups", link.Groups, &s.groups}} {
+		if p.text == "" {
+			continue
+		}
+		if *p.into, err = pattern.CompileWhole(p.text); err != nil {
+			return s, fmt.Errorf("--%s is not a valid regular expression: %w: %w", p.option, err, kafka.InvalidRequest)
+		}
+	}
+	return s, nil
+}
+
+// Topic reports whether the link takes a topic. It never takes those in which brokers keep their own state.
+func (s Selection) Topic(name string) bool {
+	switch name {
+	case "__share_group_state", "__cluster_metadata", "__remote_log_metadata":
+		return false
+	}
+	return !kafka.IsInternalTopic(name) && (s.topics == nil || s.topics.MatchString(name)) &&
+		(s.exclude == nil || !s.exclude.MatchString(name))
+}
+
+// Group reports whether the link takes the offsets of a group.
+func (s Selection) Group(name string) bool { return s.groups == nil || s.groups.MatchString(name) }

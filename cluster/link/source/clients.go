@@ -1,0 +1,56 @@
+package source
+
+import (
+	"slices"
+	"sync"
+)
+
+// Clients has a node's client for each link.
+type Clients struct {
+	options Options
+
+	mu     sync.Mutex
+	byName map[string]*Client
+	closed bool
+}
+
+// NewClients returns an empty set.
+func NewClients(options Options) *Clients {
+	return &Clients{options: options, byName: map[string]*Client{}}
+}
+
+// For returns the client of a link that exists. The caller does not close it.
+func (s *Clients) For(link Link) *Client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if client := s.byName[link.Name]; client != nil {
+		if client.link.ClusterID == link.ClusterID && slices.Equal(client.link.Addresses, link.Addresses) {
+			return client
+		}
+		client.Close()
+	}
+	client := New(s.options, link)
+	client.closed = s.closed
+	s.byName[link.Name] = client
+	return client
+}
+
+// Keep closes the clients of all other links.
+func (s *Clients) Keep(keep func(name string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, client := range s.byName {
+		if !keep(name) {
+			client.Close()
+			delete(s.byName, name)
+		}
+	}
+}
+
+// Close closes all clients.
+func (s *Clients) Close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.Keep(func(string) bool { return false })
+}

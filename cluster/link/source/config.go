@@ -1,0 +1,145 @@
+package source
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/network"
+)
+
+// Errors that a retry does not fix.
+var (
+	ErrSelf           = errors.New("the address leads to this cluster, not to the source")
+	ErrOtherCluster   = errors.New("the address leads to another cluster than the link's source")
+	ErrConfig         = errors.New("the link's properties file is not usable")
+	ErrAuthentication = errors.New("authentication at the source failed")
+	ErrUnsupported    = errors.New("the source does not support the request")
+)
+
+const (
+	// maxNameLength keeps file names, client ids and metric labels short.
+	maxNameLength = 64
+	// maxAddresses and maxAddressLength bound what a link stores. A host name has at most 253 characters.
+	maxAddresses     = 100
+	maxAddressLength = 260
+)
+
+// Options are what the links of a node share.
+type Options struct {
+	Network network.Network
+	Files   map[string]string // firn.link.NAME.config, by name
+	Dir     string            // firn.link.config.dir
+	Environ []string          // for the config providers in a file
+	Self    func() string     // returns this cluster's id
+}
+
+// Link identifies a source.
+type Link struct {
+	Name      string
+	Addresses []string
+	// ClusterID is empty before the link is created. The client then keeps to the first cluster that it reaches.
+	ClusterID string
+}
+
+// ValidateName rejects a name that is not safe as a file name, also where file names ignore case.
+func ValidateName(name string) error {
+	if name == "" || len(name) > maxNameLength || name[0] == '-' ||
+		strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_-") != "" {
+		return fmt.Errorf("%.80q is not a valid link name: use 1 to %d lowercase letters, digits, _ and -, and do not "+
+			"start with -", name, maxNameLength)
+	}
+	return nil
+}
+
+// ValidateAddresses rejects anything but HOST:PORT. It does not quote an address that may contain a password.
+func ValidateAddresses(addresses []string) error {
+	if len(addresses) == 0 || len(addresses) > maxAddresses {
+		return fmt.Errorf("a link requires 1 to %d addresses of the source, as HOST:PORT", maxAddresses)
+	}
+	for _, address := range addresses {
+		if strings.Contains(address, "@") {
+			return errors.New("an address of the source must be HOST:PORT: put credentials into the link's properties file")
+		}
+		host, port, err := net.SplitHostPort(address)
+		number, invalid := strconv.ParseUint(port, 10, 16)
+		if err != nil || invalid != nil || number == 0 || host == "" || len(address) > maxAddressLength ||
+			strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || r == '/' || r == ',' }) {
+			return fmt.Errorf("%.80q is not an address of the form HOST:PORT", address)
+		}
+	}
+	return nil
+}
+
+// config is how to connect, as of one reading of the file.
+type config struct {
+	*clientconfig.Config
+	bootstrap []string
+}
+
+// load reads the link's file.
+//
+// The creator of a link chooses its addresses, but need not be allowed to read the file. Credentials are therefore sent
+// only to the file's own bootstrap servers, and to the brokers that those advertise.
+func (o *Options) load(link Link) (config, error) {
+	file, err := o.fileOf(link.Name)
+	if err != nil {
+		return config{}, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	if file == "" {
+		return config{Config: &clientconfig.Config{}, bootstrap: link.Addresses}, ValidateAddresses(link.Addresses)
+	}
+	loaded, err := clientconfig.LoadFile(file, o.Environ)
+	if err != nil {
+		return config{}, fmt.Errorf("%w: %s: %w", ErrConfig, file, err)
+	}
+	if loaded.Brokers == "" {
+		if loaded.Login != nil || loaded.TLS != nil && loaded.TLS.GetClientCertificate != nil {
+			return config{}, fmt.Errorf("%w: %s has credentials, so it must name the source that may receive them: add "+
+				"bootstrap.servers", ErrConfig, file)
+		}
+		return config{Config: loaded, bootstrap: link.Addresses}, ValidateAddresses(link.Addresses)
+	}
+	listed := strings.Split(loaded.Brokers, ",")
+	if ValidateAddresses(listed) != nil { // not quoted: a stray backslash joins the next line to this one
+		return config{}, fmt.Errorf("%w: bootstrap.servers in %s must be a list of HOST:PORT", ErrConfig, file)
+	}
+	for _, address := range link.Addresses {
+		same := func(other string) bool { return strings.EqualFold(other, address) }
+		if link.ClusterID == "" && !slices.ContainsFunc(listed, same) {
+			return config{}, fmt.Errorf("%w: %s is not in the bootstrap.servers of %s: use one of those, or add it there",
+				ErrConfig, address, file)
+		}
+	}
+	return config{Config: loaded, bootstrap: listed}, nil
+}
+
+// fileOf returns the path of a link's file, or "" if it has none.
+func (o *Options) fileOf(name string) (string, error) {
+	if err := ValidateName(name); err != nil {
+		return "", err
+	}
+	file, named := o.Files[name]
+	if !named {
+		if o.Dir == "" {
+			return "", nil
+		}
+		file = filepath.Join(o.Dir, name+".properties")
+	}
+	switch info, err := os.Stat(file); {
+	case !named && errors.Is(err, fs.ErrNotExist):
+		return "", nil
+	case err != nil:
+		return "", err
+	case !info.Mode().IsRegular(): // a pipe would block
+		return "", fmt.Errorf("%s is not a regular file", file)
+	}
+	return file, nil
+}

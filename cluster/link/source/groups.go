@@ -1,0 +1,187 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// ShareGroup is the Type of a share group.
+const ShareGroup = "share"
+
+// Group is a group of the source.
+type Group struct {
+	ID     string
+	Type   string // classic, consumer, share or streams
+	Active bool   // it has members
+}
+
+// Groups lists the groups that the link's user may describe, sorted by id. With an error, the list is incomplete.
+func (c *Client) Groups(ctx context.Context) ([]Group, error) {
+	const statesFrom = 4
+	groups, err := everyBroker(ctx, c, func(line *Line) ([]Group, error) {
+		response, err := call[*kmsg.ListGroupsResponse](ctx, line, &kmsg.ListGroupsRequest{}, 5)
+		if err != nil {
+			return nil, err
+		}
+		groups := make([]Group, len(response.Groups))
+		for i, g := range response.Groups {
+			groups[i] = Group{ID: g.Group, Type: cmp.Or(strings.ToLower(g.GroupType), "classic"), Active: active(g.GroupState)}
+			if g.ProtocolType == ShareGroup {
+				groups[i].Type = ShareGroup
+			}
+		}
+		if response.Version < statesFrom {
+			err = line.describeStates(ctx, groups)
+		}
+		return groups, cmp.Or(err, errorOf(response.ErrorCode))
+	})
+	slices.SortStableFunc(groups, func(a, b Group) int { return strings.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(groups, func(a, b Group) bool { return a.ID == b.ID }), err
+}
+
+func active(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
+
+func (l *Line) describeStates(ctx context.Context, groups []Group) error {
+	for chunk := range slices.Chunk(groups, maxKeys) {
+		request, states := &kmsg.DescribeGroupsRequest{}, map[string]string{}
+		for _, group := range chunk {
+			request.Groups = append(request.Groups, group.ID)
+		}
+		response, err := call[*kmsg.DescribeGroupsResponse](ctx, l, request, 5)
+		if err != nil {
+			return err
+		}
+		for _, group := range response.Groups {
+			states[group.Group] = group.State
+		}
+		for i := range chunk {
+			chunk[i].Active = active(states[chunk[i].ID])
+		}
+	}
+	return nil
+}
+
+// Commit is a group's committed offset, or a share group's start offset.
+type Commit struct {
+	kafka.TopicPartition
+	Offset   int64
+	Metadata string
+	Pending  bool // a transaction is about to replace the offset, which is therefore not reported
+}
+
+// CommitQuery narrows a read of committed offsets.
+type CommitQuery struct {
+	// Partitions is nil for all that have an offset. Only a named partition reports that its first offset is pending.
+	Partitions []kafka.TopicPartition
+	// Unstable returns the last committed offset in place of Pending. Kafka 2.4 always does.
+	Unstable bool
+}
+
+// Commits returns all offsets of each group, sorted by partition. A group that does not exist has none.
+func (c *Client) Commits(ctx context.Context, groups []string) map[string]Result[[]Commit] {
+	return c.QueryCommits(ctx, groups, CommitQuery{})
+}
+
+// QueryCommits is Commits with options.
+func (c *Client) QueryCommits(ctx context.Context, groups []string, query CommitQuery) map[string]Result[[]Commit] {
+	const batchedFrom = 8
+	return route(ctx, c, groups, c.coordinators, func(line *Line, keys []string, found map[string]Result[[]Commit]) error {
+		for batch := range slices.Chunk(keys, line.batchSize(kmsg.OffsetFetch, batchedFrom)) {
+			response, err := call[*kmsg.OffsetFetchResponse](ctx, line, query.request(batch), batchedFrom)
+			if err != nil {
+				return err
+			}
+			if response.Version < batchedFrom {
+				var list commitList
+				for _, topic := range response.Topics {
+					for _, p := range topic.Partitions {
+						list.add(topic.Topic, p.Partition, p.Offset, p.Metadata, p.ErrorCode)
+					}
+				}
+				found[batch[0]] = list.result(response.ErrorCode)
+			}
+			for _, group := range response.Groups {
+				var list commitList
+				for _, topic := range group.Topics {
+					for _, p := range topic.Partitions {
+						list.add(topic.Topic, p.Partition, p.Offset, p.Metadata, p.ErrorCode)
+					}
+				}
+				found[group.Group] = list.result(group.ErrorCode)
+			}
+		}
+		return nil
+	})
+}
+
+func (q CommitQuery) request(groups []string) *kmsg.OffsetFetchRequest {
+	request := &kmsg.OffsetFetchRequest{Group: groups[0], RequireStable: !q.Unstable}
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	for name, indexes := range byTopic(q.Partitions) {
+		request.Topics = append(request.Topics, kmsg.OffsetFetchRequestTopic{Topic: name, Partitions: indexes})
+		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, Partitions: indexes})
+	}
+	for _, asked.Group = range groups {
+		request.Groups = append(request.Groups, asked)
+	}
+	return request
+}
+
+// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1.
+func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Result[[]Commit] {
+	return route(ctx, c, groups, c.coordinators, func(line *Line, keys []string, found map[string]Result[[]Commit]) error {
+		request := &kmsg.DescribeShareGroupOffsetsRequest{}
+		for _, group := range keys {
+			request.Groups = append(request.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group})
+		}
+		response, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, line, request, 0)
+		if err != nil {
+			return err
+		}
+		for _, group := range response.Groups {
+			var list commitList
+			for _, topic := range group.Topics {
+				for _, p := range topic.Partitions {
+					list.add(topic.Topic, p.Partition, p.StartOffset, nil, p.ErrorCode)
+				}
+			}
+			found[group.GroupID] = list.result(group.ErrorCode)
+		}
+		return nil
+	})
+}
+
+type commitList Result[[]Commit]
+
+func (l *commitList) add(topic string, index int32, offset int64, metadata *string, code int16) {
+	tp := partition{Topic: topic, Partition: index}
+	switch kafka.Errno(code) {
+	case kafka.None:
+		if offset >= 0 {
+			l.Value = append(l.Value, Commit{TopicPartition: tp, Offset: offset, Metadata: textOf(metadata)})
+		}
+	case kafka.UnstableOffsetCommit:
+		l.Value = append(l.Value, Commit{TopicPartition: tp, Offset: -1, Pending: true})
+	case kafka.UnknownTopicOrPartition:
+	default:
+		l.Err = kafka.Errno(code)
+	}
+}
+
+func (l *commitList) result(code int16) Result[[]Commit] {
+	switch err := cmp.Or(errorOf(code), l.Err); err {
+	case nil:
+		slices.SortFunc(l.Value, func(a, b Commit) int { return comparePartitions(a.TopicPartition, b.TopicPartition) })
+		return Result[[]Commit]{Value: l.Value}
+	case kafka.GroupIDNotFound:
+		return Result[[]Commit]{}
+	default:
+		return Result[[]Commit]{Err: err}
+	}
+}

@@ -1,0 +1,172 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// task is the controller's work on one link. Its commands name the revisions that they were decided on, so neither a
+// former controller nor a concurrent request can apply an outdated decision.
+type task struct {
+	*Options
+	name    string
+	logger  *slog.Logger
+	client  *source.Client // only for a link that may not exist
+	changed chan struct{}  // has room for one: a topic may have been left sealed
+	// turn is held while topics are sealed. A sealed topic without a holder was left behind by a failure.
+	turn *limit.Gate
+	// polling is held during a poll, and taken before turn.
+	polling *limit.Gate
+
+	mu    sync.Mutex // guards known
+	known knowledge
+}
+
+// knowledge is what a task has learned since this node became the controller.
+type knowledge struct {
+	failure   string // of the last poll
+	access    string // why ACLs or quotas were not copied
+	contactAt int64
+	skipped   []Skipped
+	topics    map[kafka.TopicID]*topicKnowledge
+}
+
+type topicKnowledge struct {
+	configsAt      time.Time // when its settings were last read
+	retentionMs    int64     // at the source; 0 if unknown
+	warning        string
+	rejected       string  // why an existing topic is not continued
+	sourceEnds     []int64 // the last known ones; never changed in place
+	loggedAt       time.Time
+	promotingUntil time.Time
+	followed       bool // it has been in the state Following
+	history        history
+}
+
+func newTask(options *Options, name string) *task {
+	return &task{
+		Options: options, name: name, logger: options.Logger.With("link", name), changed: make(chan struct{}, 1),
+		turn: limit.NewGate(1), polling: limit.NewGate(1), known: knowledge{topics: map[kafka.TopicID]*topicKnowledge{}},
+	}
+}
+
+// note changes what is known about a topic, if change is not nil, and returns a copy of it.
+func (t *task) note(id kafka.TopicID, change func(*topicKnowledge)) topicKnowledge {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.known.topics[id] == nil {
+		t.known.topics[id] = &topicKnowledge{}
+	}
+	if change != nil {
+		change(t.known.topics[id])
+	}
+	return *t.known.topics[id]
+}
+
+func (t *task) source(link *image.Link) *source.Client {
+	if t.client != nil {
+		return t.client
+	}
+	return t.Sources.For(source.Link{Name: link.Name, Addresses: link.Bootstrap, ClusterID: link.SourceCluster})
+}
+
+func (t *task) propose(ctx context.Context, cmd command.ChangeLink) error {
+	if cmd.Link == nil && len(cmd.Topics) == 0 {
+		return nil
+	}
+	_, err := t.Metadata.Propose(ctx, cmd)
+	return err
+}
+
+// changeTo returns the change that puts a topic of a link into a state.
+func changeTo(topic image.Heading, state image.LinkState, reason string) command.LinkChange {
+	next := *topic.Link
+	next.State, next.Before, next.Reason = state, image.LinkNone, reason
+	if state == image.LinkSealed {
+		next.Before, next.Reason = topic.Link.State, topic.Link.Reason
+	}
+	return command.LinkChange{ID: topic.ID, Revision: topic.Link.Revision, Link: &next}
+}
+
+// named returns the link's topics of some names, or all.
+func (t *task) named(img *image.Image, names []string) (topics []image.Heading, err error) {
+	if len(names) == 0 {
+		return img.LinkTopics(t.name), nil
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		topic, _ := img.Heading(name)
+		if topic.Link == nil || topic.Link.Name != t.name {
+			return nil, fmt.Errorf("link %q has no topic %q: see `firn link status %[1]s`: %[3]w", t.name, name,
+				kafka.ResourceNotFound)
+		}
+		topics = append(topics, topic)
+	}
+	return topics, nil
+}
+
+func inState(topics []image.Heading, states ...image.LinkState) []image.Heading {
+	return slices.DeleteFunc(slices.Clone(topics), func(topic image.Heading) bool {
+		return !slices.ContainsFunc(states, topic.Link.Is)
+	})
+}
+
+// namesOf never returns nil, which in a Metadata request would mean all topics.
+func namesOf(topics []image.Heading) []string {
+	names := make([]string, len(topics))
+	for i := range topics {
+		names[i] = topics[i].Name
+	}
+	return names
+}
+
+func partitionsOf(topics ...image.Heading) (partitions []kafka.TopicPartition) {
+	for _, topic := range topics {
+		for i := range topic.PartitionCount {
+			partitions = append(partitions, kafka.TopicPartition{Topic: topic.Name, Partition: i})
+		}
+	}
+	return partitions
+}
+
+// listed joins the first few of some reasons.
+func listed(reasons []string) string {
+	const shown = 10
+	if len(reasons) > shown {
+		return fmt.Sprintf("%s; and %d more", strings.Join(reasons[:shown], "; "), len(reasons)-shown)
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// repairPause is the wait between two attempts to finish an interrupted change.
+const repairPause = 500 * time.Millisecond
+
+// runRepairs finishes the changes that a failure has interrupted, until ctx ends. It never waits for the source.
+func (t *task) runRepairs(ctx context.Context) {
+	for t.turn.Enter(ctx) == nil {
+		blockers, err := t.repair(ctx)
+		t.turn.Leave()
+		if err != nil || len(blockers) > 0 {
+			if retry.Sleep(ctx, repairPause) != nil {
+				return
+			}
+			continue
+		}
+		select {
+		case <-t.changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

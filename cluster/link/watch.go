@@ -1,0 +1,77 @@
+package link
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// watchFor is how long after a promotion the source is watched for producers that were left behind.
+	watchFor = 24 * time.Hour
+	// logGrowthEvery limits the warnings about one such topic.
+	logGrowthEvery = 10 * time.Minute
+)
+
+func (t *task) readEnds(ctx context.Context, link *image.Link, topics []image.Heading) offsets {
+	return t.source(link).Offsets(ctx, partitionsOf(topics...), source.End)
+}
+
+// watched returns the topics whose ends at the source matter, although no leader fetches them.
+func (p *pass) watched() []image.Heading {
+	return slices.DeleteFunc(inState(p.topics, image.LinkPaused, image.LinkOpen), func(topic image.Heading) bool {
+		return topic.Link.Is(image.LinkOpen) && p.Now().Sub(time.UnixMilli(topic.Link.PromotedAt)) > watchFor
+	})
+}
+
+func (p *pass) watch(ctx context.Context) {
+	var topics []image.Heading
+	recreated := map[string]bool{}
+	for _, topic := range p.watched() {
+		from := p.metadata.Topic(topic.Name)
+		recreated[topic.Name] = from != nil && !from.ID.IsZero() && replaced(topic, from)
+		if from == nil || recreated[topic.Name] && topic.Linked() || from.LinkSource == p.img.ClusterID.String() {
+			continue // it is another topic, or grows by our own records
+		}
+		topic.PartitionCount = int32(len(from.Partitions))
+		topics = append(topics, topic)
+	}
+	ctx, cancel := context.WithTimeout(ctx, forceTimeout)
+	defer cancel()
+	read := p.readEnds(ctx, p.link, topics)
+	for _, topic := range topics {
+		before, ends := p.note(topic.ID, nil), make([]int64, topic.PartitionCount)
+		copy(ends, before.sourceEnds)
+		for i, tp := range partitionsOf(topic) {
+			if read[tp].Err != nil {
+				continue
+			}
+			if ends[i] = read[tp].Value.Offset; recreated[topic.Name] && i < len(topic.Link.Cuts) {
+				ends[i] += topic.Link.Cuts[i].SourceEnd // none of its records were copied
+			}
+		}
+		written := writtenAtSource(topic.Link, ends)
+		if written > writtenAtSource(topic.Link, before.sourceEnds) && time.Since(before.loggedAt) > logGrowthEvery {
+			p.logger.Warn("a producer still writes to the source of a promoted topic", "topic", topic.Name, "records", written)
+			before.loggedAt = time.Now()
+		}
+		p.note(topic.ID, func(k *topicKnowledge) { k.sourceEnds, k.loggedAt = ends, before.loggedAt })
+	}
+}
+
+// writtenAtSource returns how many offsets the source has gained since a promotion.
+func writtenAtSource(link *image.TopicLink, ends []int64) (written int64) {
+	if !link.Is(image.LinkOpen) {
+		return 0
+	}
+	for i, end := range ends {
+		if i < len(link.Cuts) {
+			end -= link.Cuts[i].SourceEnd
+		}
+		written += max(end, 0)
+	}
+	return written
+}

@@ -1,0 +1,164 @@
+package link
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/textfile"
+)
+
+const (
+	// maxDumpLineBytes is twice the largest batch of Kafka's metadata log.
+	maxDumpLineBytes = 16 << 20
+
+	setRecord    = "USER_SCRAM_CREDENTIAL_RECORD"
+	removeRecord = "REMOVE_" + setRecord
+	dumpAdvice   = "use the unedited output of `kafka-dump-log.sh --cluster-metadata-decoder` for all .checkpoint and " +
+		".log files in __cluster_metadata-0"
+)
+
+// dumpedFile is the part of a dump that shows one snapshot or log segment.
+type dumpedFile struct {
+	snapshot   bool
+	start, end int64 // the offsets of the log that it covers
+	records    []scramRecord
+}
+
+type scramRecord struct {
+	Type string
+	Data struct {
+		Name                       string
+		Mechanism                  access.Mechanism
+		Salt, StoredKey, ServerKey string
+		Iterations                 int32
+	}
+	offset int64
+}
+
+// readDump returns the SCRAM credentials that are current at the end of a dump of Kafka's metadata log. Its errors
+// never quote the dump, which contains secrets.
+func readDump(in io.Reader) ([]view.LinkCredential, error) {
+	files, err := scanDump(in)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, dumpAdvice)
+	}
+	current, err := replay(files)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, dumpAdvice)
+	}
+	if len(current) == 0 {
+		return nil, errors.New("it has no SCRAM users: " + dumpAdvice)
+	}
+	var credentials []view.LinkCredential
+	for id, r := range current {
+		credentials = append(credentials, view.LinkCredential{
+			User: id.User, Mechanism: id.Mechanism.String(), Iterations: r.Data.Iterations, Salt: r.Data.Salt,
+			StoredKey: r.Data.StoredKey, ServerKey: r.Data.ServerKey,
+		})
+	}
+	slices.SortFunc(credentials, func(a, b view.LinkCredential) int {
+		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
+	})
+	return credentials, nil
+}
+
+func scanDump(in io.Reader) ([]*dumpedFile, error) {
+	start := regexp.MustCompile(`^\s*(?:(Snapshot end|Log starting|Starting|\|) offset: (\d{1,18})\b|KRaft bootstrap)`)
+	file := &dumpedFile{} // for a dump that was filtered down to its SCRAM records
+	files := []*dumpedFile{file}
+	lines := bufio.NewScanner(textfile.NewReader(in))
+	lines.Buffer(nil, maxDumpLineBytes)
+	for number := 1; lines.Scan(); number++ {
+		text := lines.Bytes()
+		match := start.FindSubmatch(text)
+		if match == nil {
+			if bytes.IndexByte(text, 0) >= 0 {
+				return nil, errors.New("it is a binary file, or UTF-16 without a byte order mark")
+			}
+			if bytes.Contains(text, []byte(setRecord)) {
+				return nil, fmt.Errorf("line %d has a SCRAM record without its offset", number)
+			}
+			continue
+		}
+		offset, _ := strconv.ParseInt(string(match[2]), 10, 64) // 0 for the bootstrap snapshot
+		switch string(match[1]) {
+		case "|":
+			if err := file.add(offset, text); err != nil {
+				return nil, fmt.Errorf("line %d %w", number, err)
+			}
+			continue
+		case "Snapshot end", "":
+			file = &dumpedFile{snapshot: true, end: offset}
+		default:
+			file = &dumpedFile{start: offset, end: offset}
+		}
+		files = append(files, file)
+	}
+	return files, lines.Err()
+}
+
+// add takes the line of a record.
+func (f *dumpedFile) add(offset int64, text []byte) error {
+	if !f.snapshot {
+		if offset < f.end {
+			return errors.New("is out of order")
+		}
+		f.end = offset + 1
+	}
+	_, payload, _ := bytes.Cut(text, []byte(" payload: "))
+	if !bytes.Contains(text, []byte(setRecord)) {
+		return nil
+	}
+	r := scramRecord{offset: offset}
+	switch {
+	case json.Unmarshal(payload, &r) != nil:
+		return errors.New("has an incomplete SCRAM record")
+	case r.Type != setRecord && r.Type != removeRecord:
+		return nil
+	case !utf8.Valid(payload) || bytes.ContainsRune(payload, '?'): // Java prints ? in an ASCII locale
+		return errors.New("has a user name that was not saved as UTF-8 (set LC_ALL=C.UTF-8, or write a real ? as \\u003f)")
+	}
+	f.records = append(f.records, r)
+	return nil
+}
+
+// replay applies the latest snapshot and then the log after it, in whichever order the files were dumped.
+func replay(files []*dumpedFile) (map[access.CredentialID]scramRecord, error) {
+	base := &dumpedFile{}
+	for _, file := range files {
+		if file.snapshot && file.end >= base.end {
+			base = file
+		}
+	}
+	slices.SortStableFunc(files, func(a, b *dumpedFile) int { return cmp.Compare(a.start, b.start) })
+	history, end := base.records, base.end
+	for _, file := range files {
+		if file.snapshot {
+			continue
+		}
+		if file.start > end {
+			return nil, fmt.Errorf("it lacks %s of the metadata log", offsets(end, file.start))
+		}
+		history = append(history, slices.DeleteFunc(file.records, func(r scramRecord) bool { return r.offset < end })...)
+		end = max(end, file.end)
+	}
+	current := map[access.CredentialID]scramRecord{}
+	for _, r := range history {
+		id := access.CredentialID{User: r.Data.Name, Mechanism: r.Data.Mechanism}
+		if current[id] = r; r.Type == removeRecord {
+			delete(current, id)
+		}
+	}
+	return current, nil
+}

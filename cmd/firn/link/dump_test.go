@@ -1,0 +1,55 @@
+package link
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+// The file is the output of Kafka 4.4's tool for a log, and then for a snapshot at offset 18. After that offset, orders
+// got a new password with 8192 iterations, and retired was deleted.
+func TestADumpYieldsTheCurrentUsers(t *testing.T) {
+	data, err := os.ReadFile("testdata/kafka-4.4-metadata.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dump := string(data)
+	log, snapshot := dump[:strings.LastIndex(dump, "Dumping")], dump[strings.LastIndex(dump, "Dumping"):]
+	from := func(offset int) string {
+		return fmt.Sprintln("Log starting offset:", offset) + log[strings.Index(log, fmt.Sprintf("| offset: %d ", offset)):]
+	}
+	filtered := func(text string) string {
+		return strings.Join(regexp.MustCompile(`.*SCRAM.*\n`).FindAllString(text, -1), "")
+	}
+	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(dump, "\n", "\r\n"))
+	const current = "[büro SCRAM-SHA-512 4096 orders SCRAM-SHA-256 8192]"
+	for name, c := range map[string]struct{ text, want string }{
+		"as dumped":       {dump, current},
+		"snapshot first":  {snapshot + log, current},
+		"only the log":    {log, current},
+		"truncated log":   {from(18) + snapshot, current},
+		"filtered log":    {filtered(log), current},
+		"PowerShell":      {utf16, current},
+		"no snapshot":     {from(18), "lacks offsets 0 to 17"},
+		"missing segment": {snapshot + from(21), "lacks offsets 18 to 20"},
+		"filtered files":  {filtered(dump), "line 6 is out of order"},
+		"wrapped lines":   {strings.ReplaceAll(dump, `"storedKey"`, "\n\"storedKey\""), "incomplete SCRAM record"},
+		"Latin-1":         {strings.ReplaceAll(dump, "ü", "\xfc"), "UTF-8"},
+		"ASCII locale":    {strings.ReplaceAll(dump, "ü", "?"), "LC_ALL"},
+		"the log itself":  {"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x5e", "binary file"},
+		"empty":           {"", "no SCRAM users"},
+	} {
+		credentials, err := readDump(strings.NewReader(c.text))
+		var users []any
+		for _, c := range credentials {
+			users = append(users, c.User, c.Mechanism, c.Iterations)
+		}
+		if got := fmt.Sprint(users, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+// linkPollInterval is how often a producer without acknowledgements checks whether it waits for a promotion.
+const linkPollInterval = 500 * time.Millisecond
+
+// awaitPromotion explains a wait for a linked topic, and suspends the default timeout during it. It returns when ctx
+// ends.
+func (d *delivery) awaitPromotion(ctx context.Context) {
+	var acknowledged int64
+	for retry.Sleep(ctx, linkPollInterval) == nil {
+		d.mu.Lock()
+		waiting := d.outstanding > 0 && d.summary.Records == acknowledged
+		acknowledged = d.summary.Records
+		d.mu.Unlock()
+		var reason *string
+		if waiting {
+			reason = d.linkedReason(ctx)
+		}
+		before := d.refused.linked.Swap(reason)
+		if reason == nil {
+			continue
+		}
+		if before == nil {
+			d.note("waiting: " + *reason)
+		}
+		d.mu.Lock()
+		if d.outstanding > 0 && !d.request.hasTimeout {
+			d.stalled.Reset(d.request.Timeout)
+		}
+		d.mu.Unlock()
+	}
+}
+
+// linkedReason names a topic of the input that a link copies, or returns nil.
+func (d *delivery) linkedReason(ctx context.Context) *string {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range d.limits.Topics() {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	brokerinfo.Ask(&request.UnknownTags)
+	response, err := request.RequestWith(ctx, d.client.Client)
+	if err != nil {
+		return nil
+	}
+	for _, topic := range response.Topics {
+		if link := brokerinfo.LinkIn(&topic); link != "" && topic.Topic != nil {
+			return new(fmt.Sprintf("topic %s is a read-only copy until `firn link promote %s`", *topic.Topic,
+				cli.Printable(link)))
+		}
+	}
+	return nil
+}

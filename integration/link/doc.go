@@ -1,0 +1,2 @@
+// Package link tests links between two clusters of whole nodes, in fake time.
+package link

@@ -1,0 +1,83 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/internal/network"
+)
+
+// World is a test with its network and hosts.
+type World struct {
+	*testing.T
+	Network *network.Memory
+	Hosts   []*Host
+}
+
+// NewWorld must be called in a bubble. The nodes stop when the test ends.
+func NewWorld(t *testing.T) *World {
+	w := &World{T: t, Network: network.NewMemory()}
+	t.Cleanup(func() { OnAll(w.Hosts, (*Host).Stop) })
+	return w
+}
+
+// OnAll acts on hosts concurrently, as starting a quorum requires.
+func OnAll(hosts []*Host, do func(*Host)) {
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() { do(h) })
+	}
+	all.Wait()
+}
+
+// Dial connects from the host of the clients.
+func (w *World) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return w.Network.Host("client").Dial(ctx, address)
+}
+
+// Ctx returns a context that ends after a minute.
+func (w *World) Ctx() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	w.Cleanup(cancel)
+	return ctx
+}
+
+// Must ends the test on any error.
+func (w *World) Must(errs ...error) {
+	w.Helper()
+	if err := errors.Join(errs...); err != nil {
+		w.Fatal(err)
+	}
+}
+
+// Equal compares the printed forms of two values.
+func (w *World) Equal(what string, got, want any) {
+	w.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		w.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// Eventually is Equal for a value that may take two minutes to get there.
+func (w *World) Eventually(what string, get func() any, want any) {
+	w.Helper()
+	got := get()
+	for start := time.Now(); fmt.Sprint(got) != fmt.Sprint(want) && time.Since(start) < 2*time.Minute; got = get() {
+		<-time.After(250 * time.Millisecond)
+	}
+	w.Equal(what, got, want)
+}
+
+// Rejected checks that err wraps code and contains text.
+func (w *World) Rejected(err, code error, text string) {
+	w.Helper()
+	if !errors.Is(err, code) || !strings.Contains(err.Error(), text) {
+		w.Errorf("got %v, want %v with %q", err, code, text)
+	}
+}

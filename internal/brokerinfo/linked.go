@@ -1,0 +1,30 @@
+package brokerinfo
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The tagged fields of a linked topic.
+const (
+	linkTag       = tag + 1
+	linkSourceTag = tag + 2
+)
+
+// AddLink marks a topic in a Metadata response as a copy that is not promoted yet.
+func AddLink(topic *kmsg.MetadataResponseTopic, link, sourceCluster string) {
+	topic.UnknownTags.Set(linkTag, []byte(link))
+	topic.UnknownTags.Set(linkSourceTag, []byte(sourceCluster))
+}
+
+// LinkIn returns the link's name that AddLink has set, or "".
+func LinkIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkTag) }
+
+// LinkSourceIn returns the cluster id that AddLink has set, or "".
+func LinkSourceIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkSourceTag) }
+
+func topicField(topic *kmsg.MetadataResponseTopic, wanted uint32) (text string) {
+	topic.UnknownTags.Each(func(key uint32, value []byte) {
+		if key == wanted {
+			text = string(value)
+		}
+	})
+	return text
+}

@@ -1,0 +1,215 @@
+package image
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Link copies topics of another cluster, the source, with their offsets. It contains no secrets.
+type Link struct {
+	Name          string
+	SourceCluster string   // the cluster id that the source reports
+	Bootstrap     []string // host:port
+	// Topics, Exclude and Groups are regular expressions for whole names. Empty Topics and Groups match all names.
+	Topics, Exclude, Groups string
+	ACLs, Quotas            bool  // are copied too
+	Keep                    bool  // topics keep what the source deletes
+	Chain                   bool  // topics that the source itself copies through a link are copied too
+	Rate                    int64 // bytes per second for the whole cluster; 0 is unlimited
+	CreatedAt               int64 // Unix milliseconds
+
+	// Paused and Promoted are set by a pause or a promotion of the whole link, which then takes no new topics, ACLs or
+	// quotas. Only its TopicLink says whether a topic is copied.
+	Paused, Promoted bool
+	// Deleted are the sorted names of its topics that were deleted here. The link does not create them again.
+	Deleted []string
+	// Revision is the index of the last command that changed the link.
+	Revision uint64
+}
+
+// Active reports whether the link takes new topics, ACLs and quotas.
+func (l *Link) Active() bool { return !l.Paused && !l.Promoted }
+
+// LinkState is the stored state of a topic of a link. Every change starts a new leader epoch in all its partitions.
+type LinkState uint8
+
+// The states. The numbers are stored.
+const (
+	LinkNone    LinkState = iota // the topic has no link
+	LinkCopying                  // the only state in which batches of the source are appended
+	LinkPaused                   // by an operator or a restore
+	LinkStopped                  // for TopicLink.Reason
+	LinkSealed                   // nothing is appended while the controller examines the logs
+	LinkEnding                   // the promotion is decided, and leaders end the open transactions
+	LinkOpen                     // promoted: an ordinary topic
+)
+
+// Why a topic or a partition is stopped. The values are stored.
+const (
+	StopGone        = "gone"       // the source's topic was deleted or recreated
+	StopDiverged    = "diverged"   // the copy has records that the source lacks, and cannot drop them
+	StopTombstones  = "tombstones" // the copy may have missed tombstones
+	StopCorrupt     = "corrupt"    // the source returns a corrupt batch
+	StopGap         = "gap"        // the source has deleted records that were not copied
+	StopLinkDeleted = "link_deleted"
+	StopRenamed     = "renamed" // the topic was deleted, and brought back under another name
+)
+
+// TopicLink connects a topic to the topic of the same name at a source. It outlives a deleted Link unless it is open.
+type TopicLink struct {
+	Name          string // of the link
+	SourceCluster string
+	SourceID      kafka.TopicID // zero if the source has no topic ids
+	Keep          bool
+	LinkedAt      int64 // Unix milliseconds
+	CopiedAgain   bool  // the topic has replaced an earlier copy
+	Erased        bool  // an erasure was ordered for the topic
+	State         LinkState
+	Before        LinkState // to which LinkSealed, or a stop for StopGone, returns
+	Reason        string    // of LinkStopped: one of the Stop constants
+	// Configs are the settings that were last taken from the source; see FollowConfigs.
+	Configs map[string]string
+
+	// PromotedAt is the time of the last promotion in Unix milliseconds, and Cuts are its results by partition. They stay
+	// when an open topic is resumed.
+	PromotedAt int64
+	Forced     bool // the promotion did not wait for the source
+	Cuts       []LinkCut
+	// Revision is the index of the last command that changed the state, the copied settings or the partition count.
+	Revision uint64
+}
+
+// LinkCut is where a promotion ended the copy of a partition.
+type LinkCut struct {
+	Offset    int64             // the end of the source's records here
+	Epoch     kafka.LeaderEpoch // batches at Offset with at least this leader epoch were written here
+	SourceEnd int64             // the source's end offset, as far as it was known
+	Commit    []int64           // ids of the producers whose open transaction is committed; all others are aborted
+}
+
+// Is reports whether the link, which may be nil, is in a state.
+func (l *TopicLink) Is(state LinkState) bool {
+	return l == nil && state == LinkNone || l != nil && l.State == state
+}
+
+// Unsealed returns a copy of a link, which may be nil, in the state before LinkSealed.
+func (l *TopicLink) Unsealed() *TopicLink {
+	if l == nil || l.State == LinkSealed && l.Before == LinkNone {
+		return nil
+	}
+	next := *l
+	if next.Cuts = slices.Clone(l.Cuts); l.State == LinkSealed {
+		next.State, next.Before = l.Before, LinkNone
+	}
+	return &next
+}
+
+// Recovered is Unsealed for a cluster that may have lost its latest metadata, and so copies nothing unasked.
+func (l *TopicLink) Recovered() *TopicLink {
+	next := l.Unsealed()
+	if next.Is(LinkCopying) {
+		next.State = LinkPaused
+	}
+	return next
+}
+
+// Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
+func (t *Topic) Linked() bool { return t.Link != nil && t.Link.State != LinkOpen }
+
+// Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
+func (h Heading) Linked() bool { return h.Link != nil && h.Link.State != LinkOpen }
+
+// LinkedError rejects a change to a linked topic with a code.
+func LinkedError(topic Heading, code kafka.Errno) error {
+	return fmt.Errorf("topic %q is a read-only copy until `firn link promote %s` opens it: %w", topic.Name,
+		topic.Link.Name, code)
+}
+
+// CheckCopyAgain rejects replacing a topic of a link with a new copy, if that would undo what an operator has ordered.
+func (h Heading) CheckCopyAgain() error {
+	var reason string
+	switch {
+	case h.Link.Keep:
+		reason = "it keeps records that the source has deleted (--keep)"
+	case h.Link.Erased:
+		reason = "erased records would return"
+	case settings.IsHeld(h.Configs):
+		reason = "it is under a legal hold"
+	default:
+		return nil
+	}
+	return fmt.Errorf("topic %q cannot be copied again, because %s: %w", h.Name, reason, kafka.PolicyViolation)
+}
+
+// FollowConfigs returns a topic's overrides after the source's settings have changed from before to after. A setting
+// that differs from before was changed here, and stays. The state machine depends on this rule.
+func FollowConfigs(own, before, after map[string]string) map[string]string {
+	next := map[string]string{}
+	maps.Copy(next, own)
+	for name, value := range before {
+		if current, set := own[name]; set && current == value {
+			delete(next, name)
+		}
+	}
+	for name, value := range after {
+		if _, changedHere := next[name]; !changedHere {
+			next[name] = value
+		}
+	}
+	if len(next) == 0 {
+		return nil
+	}
+	return next
+}
+
+// Links returns the links, ordered by name. The caller must not change them.
+func (i *Image) Links() []*Link { return i.links }
+
+// Link finds a link by its name.
+func (i *Image) Link(name string) (*Link, bool) {
+	for _, link := range i.links {
+		if link.Name == name {
+			return link, true
+		}
+	}
+	return nil, false
+}
+
+// WithLink adds a link, or replaces that of the same name. It must not be changed afterwards.
+func (i *Image) WithLink(added *Link) *Image {
+	next := i.WithoutLink(added.Name)
+	next.links = append(next.links, added)
+	slices.SortFunc(next.links, func(a, b *Link) int { return strings.Compare(a.Name, b.Name) })
+	return next
+}
+
+// WithoutLink removes a link, but does not change its topics.
+func (i *Image) WithoutLink(name string) *Image {
+	next := *i
+	next.links = nil
+	for _, link := range i.links {
+		if link.Name != name {
+			next.links = append(next.links, link)
+		}
+	}
+	return &next
+}
+
+// LinkTopics returns the topics of a link, including the open ones. It visits all topics.
+func (i *Image) LinkTopics(name string) (topics []Heading) {
+	for topic := range i.Headings() {
+		if topic.Link != nil && topic.Link.Name == name {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// ProducerIDRange returns the number of the range of 2^32 ids that has a producer id. Each cluster uses a range
+// of its own. Range 0 is that of Apache Kafka, and of clusters that an early release has created.
+func ProducerIDRange(id int64) int64 { return id >> 32 }
