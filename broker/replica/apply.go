@@ -224,7 +224,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		return
 	}
 	logConfig := LogConfig(cfg)
-	logConfig.RollByAppendTime = next.linked()
+	logConfig.Linked = next.linked()
 	p.log.SetConfig(logConfig)
 	p.log.SetShownStart(next.hiddenEnd())
 	p.flushByPlaces(spec)

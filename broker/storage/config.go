@@ -19,8 +19,9 @@ type Config struct {
 	FlushMessages   int64
 	FlushMs         int64         // flush.ms: unflushed records are flushed after that time; 0 = off
 	FileDeleteDelay time.Duration // file.delete.delay.ms: how long a deleted log's folder stays
-	// RollByAppendTime measures SegmentMs by the broker's clock. A copy of sparse history would roll for every batch.
-	RollByAppendTime bool
+	// Linked marks a copy of another cluster's log, which may receive years of history within minutes. Its SegmentMs
+	// counts the broker's time, or sparse history would roll for every batch. See also maxCopiedProducers.
+	Linked bool
 }
 
 // Kafka's defaults for settings whose zero would be an illegal value.

@@ -255,3 +255,16 @@ func (s *producerState) expire(now int64) {
 		return now-v.begunAt >= s.expireMs.Load()
 	})
 }
+
+// maxCopiedProducers is how many producers a linked log remembers regardless of their timestamps. Each sealed segment
+// stores them all, so keeping every producer of a long history would make the cost of its copy quadratic.
+const maxCopiedProducers = 1000
+
+// expireCopied applies Kafka's rule, which expires a producer by the timestamp of its last batch.
+func (s *producerState) expireCopied(now int64) {
+	if len(s.producers) > maxCopiedProducers {
+		maps.DeleteFunc(s.producers, func(_ int64, p *producer) bool {
+			return p.txnFirstOffset < 0 && now-p.timestamp >= s.expireMs.Load()
+		})
+	}
+}

@@ -26,7 +26,7 @@ func (l *Log) shouldRoll(pending pendingRun, next noted, now int64) bool {
 	if active.state.Size == 0 {
 		first = pending.firstTimestamp
 	}
-	if l.config.RollByAppendTime {
+	if l.config.Linked {
 		first = -1
 	}
 	return size > l.config.SegmentBytes-next.size ||
@@ -103,7 +103,9 @@ func (l *Log) roll(baseOffset, now int64) error {
 	l.rolled = next.baseOffset
 	l.unsaved.Store(true)
 	l.folderUnsynced = true
-	l.producers.expire(now)
+	if l.producers.expire(now); l.config.Linked {
+		l.producers.expireCopied(now)
+	}
 	l.pendingStates = append(l.pendingStates, l.pendingStateOf(sealed, l.producers, next.baseOffset))
 	l.env.metrics.rolls.Inc()
 	l.at.Load().request() // under every policy: what is sealed is flushed, so that start-up need not read it
