@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -155,6 +156,29 @@ func growing(topics []image.Heading, before, after offsets) (blockers []string) 
 		}
 	}
 	return blockers
+}
+
+// undeleted names the partitions whose log start offset has yet to follow the source's. That of a paused topic will
+// not, so it gets a warning instead.
+func (l logs) undeleted(topics []image.Heading, starts offsets) (blockers, warnings []string) {
+	for _, topic := range topics {
+		if topic.Link.Keep || settings.IsHeld(topic.Configs) {
+			continue
+		}
+		for _, tp := range partitionsOf(topic) {
+			switch r, start := l[tp], starts[tp]; {
+			case start.Err != nil:
+				blockers = append(blockers, fmt.Sprintf("the log start offset of %s at the source is unknown: %v", tp, start.Err))
+			case max(r.Start, r.FollowedStart) >= start.Value.Offset:
+			case topic.Link.Is(image.LinkPaused):
+				warnings = append(warnings, fmt.Sprintf("%s keeps offsets %d to %d, which the source deleted while the topic "+
+					"was paused", tp, r.Start, start.Value.Offset-1))
+			default:
+				blockers = append(blockers, fmt.Sprintf("%s still has records that the source has deleted", tp))
+			}
+		}
+	}
+	return blockers, warnings
 }
 
 // producers returns the transactional producers that have written to some topics.

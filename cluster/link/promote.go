@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
@@ -125,6 +126,7 @@ func (p *promotion) prepare(ctx context.Context) (blockers []string, err error) 
 	defer cancel()
 	others := p.others()
 	before := p.readEnds(reading, p.link, slices.Concat(p.topics, others))
+	starts := p.source(p.link).Offsets(reading, partitionsOf(p.topics...), source.Start)
 	if err := retry.Sleep(ctx, quietPeriod); err != nil {
 		return nil, err
 	}
@@ -134,7 +136,8 @@ func (p *promotion) prepare(ctx context.Context) (blockers []string, err error) 
 		blockers = slices.Concat(growing(p.topics, before, view.ends), blockers)
 	}
 	if len(blockers) == 0 {
-		blockers = append(p.outdated(reading), p.torn(reading, found, others, before)...)
+		blockers, p.result.Warnings = found.undeleted(p.topics, starts)
+		blockers = slices.Concat(blockers, p.outdated(reading), p.torn(reading, found, others, before))
 	}
 	return blockers, nil
 }

@@ -32,6 +32,7 @@ type Report struct {
 
 	// The rest is known only while the partition is copied.
 	SourceEnd      int64         // the source's high watermark at the last contact, or -1
+	FollowedStart  int64         // the source's log start offset that was applied; an undo may have lowered Start
 	Verified       bool          // the source has confirmed in this leader epoch that the log does not diverge
 	CaughtUp       bool          // this leader has reached an end offset of the source at least once
 	SinceContact   time.Duration // since the source's last response, or since the copy began

@@ -94,6 +94,7 @@ type Range struct {
 const (
 	EventGap         = "gap"          // the source deleted the records before they were copied
 	EventTruncated   = "truncated"    // the source lost the records, so the copy dropped them
+	EventCompacted   = "compacted"    // the source may have removed tombstones before they were copied
 	EventCopiedAgain = "copied_again" // the whole topic; the partition is -1
 )
 

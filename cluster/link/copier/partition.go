@@ -56,7 +56,7 @@ type partition struct {
 	totals *totals
 	// writing holds a token while a stream takes a response, so that no comparison sees a log that is still growing.
 	writing       chan struct{}
-	followedStart int64        // only task.followStarts uses it
+	followedStart atomic.Int64 // the last log start offset of the source that was applied here
 	remoteWitness record.Batch // only comparisons use it
 
 	mu sync.Mutex // guards the fields below; those of a task and a broker are taken under it
@@ -83,6 +83,8 @@ type progress struct {
 	// firstStart is the source's log start offset when the topic was linked, or -1 before that is known.
 	firstStart int64
 	firstEnd   int64 // of the log, when this broker began to copy
+	// compactedEnd is the end of the last range that was reported as compacted.
+	compactedEnd int64
 }
 
 func newPartition(t *task, current replica.Copy, before *partition) *partition {

@@ -157,16 +157,21 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 		}
 		return 0, s.needEpoch(run.epoch)
 	}
+	lacksTombstones := run.compacted && s.mayLackTombstones()
+	if lacksTombstones && s.Config().CleanupCompact {
+		return 0, stopf(image.StopTombstones, "the copy was behind for longer than delete.retention.ms, and the source "+
+			"has compacted the records from offset %d on, so it may lack tombstones", end)
+	}
 	if run.compacted {
-		if err := s.checkTombstones(); err != nil {
-			return 0, err
-		}
 		if err := s.checkMarkers(); err != nil {
 			if run.intact == 0 {
 				return 0, err
 			}
 			return s.append(records[:run.intact], sourceEnd) // the markers may be among them
 		}
+	}
+	if lacksTombstones {
+		s.noteCompacted(end, sourceEnd)
 	}
 	if run.end >= sourceEnd {
 		sourceEnd = 0 // live traffic
@@ -199,6 +204,22 @@ func (s *stream) noteGap(end int64) {
 	}
 }
 
+// noteCompacted reports a range that may lack tombstones in a copy that is not compacted, such as an archive. It
+// continues, because stopping would only let the source remove more.
+func (s *stream) noteCompacted(start, end int64) {
+	s.mu.Lock()
+	reported := start < s.compactedEnd
+	if !reported {
+		s.compactedEnd = end
+	}
+	s.mu.Unlock()
+	if !reported {
+		s.noteEvent(link.EventCompacted, start, end)
+		s.task.logger.Warn("the source compacted records before they were copied, so the copy may lack tombstones",
+			"partition", s.TopicPartition().String(), "from", start, "to", end)
+	}
+}
+
 // tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
 func (s *stream) tombstoneLifeMs() int64 {
 	const name = "delete.retention.ms"
@@ -213,8 +234,8 @@ func (s *stream) tombstoneLifeMs() int64 {
 	return max(life, minTombstoneLife.Milliseconds())
 }
 
-// checkMarkers is checkTombstones for a copy that is not compacted. If the marker of an open transaction is gone, the
-// producer's next one would decide its records. A marker outlives its records by delete.retention.ms.
+// checkMarkers stops a copy that is not compacted if the marker of an open transaction may be gone. The producer's next
+// one would decide its records. A marker outlives its records by delete.retention.ms.
 func (s *stream) checkMarkers() error {
 	s.mu.Lock()
 	caughtUp, firstEnd := s.caughtUp, s.firstEnd
@@ -238,12 +259,12 @@ func (s *stream) checkMarkers() error {
 	return nil
 }
 
-// checkTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of a
-// copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
-func (s *stream) checkTombstones() error {
-	cfg, end := s.Config(), s.Local.EndOffset()
-	if !cfg.CleanupCompact || end <= s.from && !s.Link.Keep {
-		return nil
+// mayLackTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of
+// a copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
+func (s *stream) mayLackTombstones() bool {
+	end := s.Local.EndOffset()
+	if end <= s.from && !s.Link.Keep {
+		return false
 	}
 	life := s.tombstoneLifeMs()
 	s.mu.Lock()
@@ -251,14 +272,11 @@ func (s *stream) checkTombstones() error {
 	s.mu.Unlock()
 	now := s.Local.NowMs()
 	if time.Since(known).Milliseconds() <= life || now-s.Link.LinkedAt <= life {
-		return nil
+		return false
 	}
 	// A new leader knows only that the tombstone was written after its last batch.
-	if last := s.HeaderAt(end - 1); last != nil && last.MaxTimestamp() <= now && last.MaxTimestamp() >= now-life {
-		return nil
-	}
-	return stopf(image.StopTombstones, "the copy was behind for longer than delete.retention.ms, and the source "+
-		"has compacted the records from offset %d on, so it may lack tombstones", end)
+	last := s.HeaderAt(end - 1)
+	return last == nil || last.MaxTimestamp() > now || last.MaxTimestamp() < now-life
 }
 
 // noteSource takes the offsets of a response that continues the log.

@@ -1,0 +1,95 @@
+package link
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/cluster/link"
+)
+
+// produceBatch sends one batch to partition 0 of "t", and returns its offset.
+func (c *cluster) produceBatch(client *kgo.Client, options record.BuilderOptions, at time.Time, value string) int64 {
+	c.Helper()
+	b := record.NewBuilder(options)
+	b.Append(at.UnixMilli(), nil, []byte(value))
+	topic, _ := c.Image().Heading("t")
+	request := kmsg.NewPtrProduceRequest()
+	request.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}},
+	}}
+	response, err := request.RequestWith(c.Ctx(), client.SeedBrokers()[0])
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+	return response.Topics[0].Partitions[0].BaseOffset
+}
+
+func TestACopyOfHistoryForgetsItsOldProducers(t *testing.T) {
+	const old = 3000
+	runWith(t, layout{target: []string{"log.segment.bytes=1048576"}}, func(w *world) {
+		w.source.Create("t", 1, "retention.ms=-1")
+		client, running := w.source.Client(), record.BuilderOptions{ProducerID: old}
+		w.source.produceBatch(client, running, time.Now(), "recent")
+		for id := range int64(old) {
+			w.source.produceBatch(client, record.BuilderOptions{ProducerID: id}, time.Now().Add(-48*time.Hour),
+				strings.Repeat("x", 2000))
+		}
+		w.link()
+		w.promote()
+		described, err := w.target.Admin().DescribeProducers(w.Ctx(), kadm.TopicsSet{"t": {0: {}}})
+		w.Must(err)
+		if count := len(described.SortedProducers()); count > old/2 {
+			t.Errorf("the copy remembers %d of %d producers", count, old)
+		}
+		w.Equal("the offset of a retry", w.target.produceBatch(w.target.Client(), running, time.Now(), "recent"), 0)
+	})
+}
+
+func TestAnArchiveReportsThatItMayLackTombstones(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.createCompacted()
+		w.source.Write("t", 0, "a b")
+		w.link(keepHistory)
+		w.awaitWords("0:a 1:b")
+		w.whileAway(func() {
+			w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
+			time.Sleep(2 * time.Second)
+			w.source.Write("t", 0, "c")
+			time.Sleep(70 * time.Second)
+			w.Equal("the source", w.source.Read("t"), "1:b 3:c")
+		})
+		w.awaitWords("0:a 1:b 3:c")
+		w.awaitCopyEvents("compacted 2-4")
+		w.Equal("a warning", w.target.Logged("may lack tombstones"), true)
+	})
+}
+
+func TestAPromotionWaitsForTheLogStartOfTheSource(t *testing.T) {
+	run(t, func(w *world) {
+		w.copyWords("a b c")
+		w.editFetched(func(p *kmsg.FetchResponseTopicPartition) {
+			if p.LogStartOffset > 0 {
+				time.Sleep(5 * time.Second)
+			}
+		})
+		w.Must(w.source.deleteBelow(2))
+		w.promote()
+		w.Equal("offsets", w.target.offsetRange(), "2-3")
+	})
+}
+
+func TestAPromotionNamesRecordsThatTheSourceDeletedDuringAPause(t *testing.T) {
+	run(t, func(w *world) {
+		w.copyWords("a b c")
+		_, err := w.target.links().Pause(w.Ctx(), link.Change{Link: "old"})
+		w.Must(err, w.source.deleteBelow(2))
+		w.Equal("warnings", w.promote().Warnings,
+			[]string{"t-0 keeps offsets 0 to 1, which the source deleted while the topic was paused"})
+	})
+}
