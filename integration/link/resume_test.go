@@ -1,0 +1,76 @@
+package link
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A remote segment lists the aborted transactions of its records, also those whose markers are in later segments.
+func TestDiscardingTheAbortOfAForcedPromotionHidesNoCommittedRecord(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket, "log.local.retention.ms=1"}}, func(w *world) {
+		w.copyWords("a", keepHistory)
+		producer := w.source.begin("one", "t", "b")
+		w.awaitCopied("t")
+		w.Must(w.target.Alter("t", "firn.remote.roll.ms", "1000"))
+		w.Eventually("local segments", func() any { return w.target.segmentFiles() }, 2)
+		w.Must(w.target.Alter("t", "firn.remote.roll.ms", "3600000"))
+		w.whileAway(func() {
+			w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+			w.forcePromotion()
+			w.Eventually("uploads, without the abort marker", w.target.uploadedEnd, 2)
+			w.Eventually("local segments", func() any { return w.target.segmentFiles() }, 1)
+		})
+		if err := w.resumeLink(link.Change{Discard: true}); err != nil {
+			w.Rejected(err, kafka.PolicyViolation, "cannot be cut back")
+			return
+		}
+		w.awaitCopied("t")
+		w.Equal("committed records", w.target.Read("t", readCommitted), w.source.Read("t", readCommitted))
+	})
+}
+
+func TestATransactionThatEndsDuringAFailedResumeKeepsItsOutcome(t *testing.T) {
+	runWith(t, layout{targetNodes: 3, target: []string{"transaction.state.log.min.isr=1"}}, func(w *world) {
+		w.linkTwo()
+		w.promote()
+		w.Must(w.target.Alter("b", "min.insync.replicas", "3"))
+		producer := w.target.begin("app", "a", "committed")
+		// An uncommitted record in b keeps both topics sealed until the request gives up.
+		w.target.nodes[2].Stop()
+		time.Sleep(10 * time.Second)
+		w.Must(w.Send(w.target.Client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), "b", 0, "y"))
+		resumed := make(chan error, 1)
+		go func() { resumed <- w.resumeLink(link.Change{Discard: true}) }()
+		w.Eventually("sealed", func() any { return w.storedState("a", image.LinkSealed) }, true)
+		time.Sleep(time.Second)
+		w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+		w.Rejected(<-resumed, kafka.PolicyViolation, "nothing was resumed")
+		w.Must(producer.BeginTransaction(), w.Send(producer, "a", 0, "aborted"),
+			producer.EndTransaction(w.Ctx(), kgo.TryAbort))
+		time.Sleep(2 * time.Minute)
+		w.Equal("committed records", w.target.Read("a", readCommitted), "0:x 1:committed")
+	})
+}
+
+func TestDiscardedRecordsAreNotUploadedWhileTheSourceIsSlow(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=10000"}}, func(w *world) {
+		w.copyWords("a", keepHistory)
+		w.promote()
+		w.target.Write("t", 0, "own")
+		w.source.Write("t", 0, "b")
+		speedUp := rewrite(w, func(*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse) {
+			time.Sleep(15 * time.Second)
+		})
+		w.Must(w.resumeLink(link.Change{Discard: true}))
+		time.Sleep(15 * time.Second)
+		speedUp()
+		w.awaitWords("0:a 1:b")
+	})
+}
