@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // VerificationGuard is that of the log: see storage.Log.BeginVerification.
@@ -113,6 +114,9 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	}
 	if p.Attached() { // the transaction has no records here, and must be able to end
 		return CommitItem{Partition: p, LeaderEpoch: state.epoch}, nil
+	}
+	if state.link.Is(image.LinkSealed) { // the topic may open again, so the coordinator must retry
+		return CommitItem{}, p.errLinked(state, kafka.NotEnoughReplicas)
 	}
 	if state.linked() {
 		return CommitItem{}, p.errLinked(state, kafka.PolicyViolation)
