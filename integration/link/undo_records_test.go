@@ -31,17 +31,19 @@ func TestAnUndoAtTheSourceDoesNotStopAnArchiveWithAGap(t *testing.T) {
 	})
 }
 
-func TestRecordsThatAnUndoBringsBackInACopyStay(t *testing.T) {
+func TestAnUndoOfRecordsInACopyRequiresAPause(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=1000"}}, func(w *world) {
 		w.copyWords("a b c")
 		w.Eventually("uploads", w.target.uploadedEnd, 3)
 		w.Must(w.source.deleteBelow(2))
 		w.Eventually("offsets", w.target.offsetRange, "2-3")
-		if status, text := w.target.HTTP(http.MethodPost, view.PathUndoRecords+"/t", "{}"); status != http.StatusOK {
-			w.Equal("the rejection names the link", strings.Contains(text, "link"), true)
-			return
+		if status, text := w.target.HTTP(http.MethodPost, view.PathUndoRecords+"/t", "{}"); status == http.StatusOK ||
+			!strings.Contains(text, "firn link pause old t") {
+			t.Fatalf("an undo while the link copies: %d %s", status, text)
 		}
-		w.awaitWords("0:a 1:b 2:c")
+		w.pauseLink()
+		w.target.Post(view.PathUndoRecords+"/t", "{}")
+		w.promote()
 		w.target.NewEpoch()
 		time.Sleep(time.Minute)
 		w.Equal("records after a restart", w.target.Read("t"), "0:a 1:b 2:c")
