@@ -75,6 +75,9 @@ func examineLog(ctx context.Context, partition *replica.Partition, report *link.
 			report.Producers = append(report.Producers, producer.ProducerID)
 		}
 	}
+	if err := partition.CheckDiscard(); err != nil {
+		report.Discard = err.Error()
+	}
 	if report.LastEpoch = kafka.NoLeaderEpoch; report.Start >= report.End {
 		return nil
 	}

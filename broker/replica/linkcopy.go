@@ -60,8 +60,13 @@ func (c Copy) Append(records []byte, sourceEnd int64) error {
 	return err
 }
 
-// SetSourceEnd notes the source's current leader epoch and high watermark, or nil if they are unknown.
-func (c Copy) SetSourceEnd(end *storage.EpochEndOffset) { c.sourceEnd.Store(end) }
+// SetSourceEnd notes the current leader epoch and high watermark of a source that has confirmed the log, or nil if
+// they are unknown.
+func (c Copy) SetSourceEnd(end *storage.EpochEndOffset) {
+	if c.sourceEnd.Store(end); end != nil {
+		c.log.HoldUploads(false)
+	}
+}
 
 // LastCut returns the result of the partition's last promotion, if it was resumed after one.
 func (c Copy) LastCut() (image.LinkCut, bool) { return c.linkCut(c.state.Load()) }
@@ -174,6 +179,24 @@ func (p *Partition) checkTruncation(state *leadership, offset int64) error {
 		return errors.New("the records are already in tiered storage")
 	case offset < p.log.Cleaned(storage.LocalCopy).Offset:
 		return errors.New("compaction may have removed the records that they replaced")
+	case tier == nil:
+		return nil
+	}
+	stable, err := p.log.StableOffsetAt(offset)
+	if err == nil && stable < state.tier.End { // a remote segment has the outcome of its transactions
+		err = errors.New("they end a transaction whose records are already in tiered storage")
+	}
+	return err
+}
+
+// CheckDiscard returns why a promoted partition that is sealed again cannot drop the records written since, or nil.
+func (p *Partition) CheckDiscard() error {
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	if err != nil || !state.link.Is(image.LinkSealed) || state.link.Before != image.LinkOpen {
+		return err
+	}
+	if cut, found := p.linkCut(state); found && log.EndOffset() > cut.Offset {
+		return p.checkTruncation(state, cut.Offset)
 	}
 	return nil
 }

@@ -62,6 +62,7 @@ func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
 		return
 	}
+	p.log.HoldUploads(p.mayDiscard(next))
 	if next.link.Is(image.LinkCopying) || previous != nil && previous.link.Is(image.LinkCopying) {
 		p.manager.copies.note(p)
 	}
@@ -69,6 +70,14 @@ func (p *Partition) applyLink(previous, next *leadership) {
 		p.manager.options.Logger.Info("failed to end the open transactions of a promoted partition, retrying",
 			"partition", p.topicPartition.String(), "err", err)
 	}
+}
+
+// mayDiscard reports whether a resumed partition has records from after its promotion that can still be removed. Only a
+// comparison shows whether the source has them too.
+func (p *Partition) mayDiscard(state *leadership) bool {
+	cut, resumed := p.linkCut(state)
+	return resumed && state.onlySourceEpochs() && (state.tier == nil || state.tier.End <= cut.Offset) &&
+		p.log.EndOffset() > cut.Offset && p.log.LatestEpoch() >= cut.Epoch
 }
 
 // EndCopiedTransactions appends a marker for each transaction that the source left open at a promotion. It does nothing

@@ -199,3 +199,9 @@ func (l *Log) settleMaxTimestamp(active *segment) {
 	active.findMaxTimestampOffset(file)
 	l.rest()
 }
+
+// HoldUploads sets whether uploads must wait, because committed records may yet be truncated.
+func (l *Log) HoldUploads(held bool) { l.uploadsHeld.Store(held) }
+
+// UploadsHeld returns what HoldUploads has set.
+func (l *Log) UploadsHeld() bool { return l.uploadsHeld.Load() }

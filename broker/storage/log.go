@@ -41,6 +41,7 @@ type Log struct {
 	flushedOffset atomic.Int64
 	size          atomic.Int64
 	firstEpoch    atomic.Int32 // see firstepoch.go
+	uploadsHeld   atomic.Bool  // see HoldUploads
 	cleaned       atomic.Pointer[[copies]Cleaned]
 
 	// flushing holds one token while a flush, a truncation or the removal of the log is under way: they exclude each

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -35,4 +36,16 @@ func (l *Log) HasProducer(id int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.producers[id] != nil
+}
+
+// StableOffsetAt returns the last stable offset that the log would have if it ended at a local offset.
+func (l *Log) StableOffsetAt(offset int64) (int64, error) {
+	state, err := l.producersAt(offset)
+	if err != nil {
+		return 0, fmt.Errorf("read the producer state of %s at offset %d: %w", l.topicPartition, offset, err)
+	}
+	if first, found := state.firstUnstable(offset, l.LogStartOffset()); found {
+		return first, nil
+	}
+	return offset, nil
 }

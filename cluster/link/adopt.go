@@ -62,6 +62,9 @@ func (p *pass) adopt(ctx context.Context, topics []image.Heading) error {
 			change = changeTo(topic, image.LinkSealed, "")
 		} else {
 			change.Link.LinkedAt = p.Now().UnixMilli()
+			change.Link.Continued = slices.ContainsFunc(partitionsOf(topic), func(tp kafka.TopicPartition) bool {
+				return found[tp].End > 0
+			})
 		}
 		change.Link.Name, change.Link.SourceCluster, change.Link.SourceID = p.name, p.link.SourceCluster, from.ID
 		changes = append(changes, change)

@@ -169,7 +169,7 @@ func (l logs) undeleted(topics []image.Heading, starts offsets) (blockers, warni
 			switch r, start := l[tp], starts[tp]; {
 			case start.Err != nil:
 				blockers = append(blockers, fmt.Sprintf("the log start offset of %s at the source is unknown: %v", tp, start.Err))
-			case max(r.Start, r.FollowedStart) >= start.Value.Offset:
+			case r.Start >= start.Value.Offset:
 			case topic.Link.Is(image.LinkPaused):
 				warnings = append(warnings, fmt.Sprintf("%s keeps offsets %d to %d, which the source deleted while the topic "+
 					"was paused", tp, r.Start, start.Value.Offset-1))

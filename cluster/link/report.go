@@ -11,7 +11,7 @@ type ReportRequest struct {
 	Topics []kafka.TopicID
 	// Flush counts as a reader that waits for the logs' ends, so that the high watermarks reach them.
 	Flush bool
-	// Examine asks for Report.LastEpoch and Report.Producers, and LastBatch for the field of that name.
+	// Examine asks for Report.LastEpoch, Report.Producers and Report.Discard, and LastBatch for the field of that name.
 	Examine, LastBatch bool
 }
 
@@ -28,11 +28,11 @@ type Report struct {
 
 	LastEpoch kafka.LeaderEpoch // of the last batch, or -1
 	Producers []int64           // that have written transactions
+	Discard   string            // why a sealed topic cannot drop what was written since its promotion
 	LastBatch Fingerprint       // zero if the log is empty or its end is not committed
 
 	// The rest is known only while the partition is copied.
 	SourceEnd      int64         // the source's high watermark at the last contact, or -1
-	FollowedStart  int64         // the source's log start offset that was applied; an undo may have lowered Start
 	Verified       bool          // the source has confirmed in this leader epoch that the log does not diverge
 	CaughtUp       bool          // this leader has reached an end offset of the source at least once
 	SinceContact   time.Duration // since the source's last response, or since the copy began

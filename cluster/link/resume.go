@@ -245,6 +245,9 @@ func (r *resumption) checkDiscard(topics []image.Heading, found logs) error {
 				found[own.TopicPartition].Start > own.Start, exists && p.Tier != nil && p.Tier.End > own.Start:
 				return conflict("nothing was resumed: %s cannot be cut back, because it is compacted, new, or already "+
 					"uploaded or deleted beyond offset %d. Add --copy-anew to replace the topic", own.TopicPartition, own.Start)
+			case found[own.TopicPartition].Discard != "":
+				return conflict("nothing was resumed: %s cannot be cut back. The records from offset %d on would be removed, "+
+					"but %s. Add --copy-anew to replace the topic", own.TopicPartition, own.Start, found[own.TopicPartition].Discard)
 			}
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/cluster/link"
 )
 
 // produceBatch sends one batch to partition 0 of "t", and returns its offset.
@@ -57,13 +56,7 @@ func TestAnArchiveReportsThatItMayLackTombstones(t *testing.T) {
 		w.source.Write("t", 0, "a b")
 		w.link(keepHistory)
 		w.awaitWords("0:a 1:b")
-		w.whileAway(func() {
-			w.Must(w.source.Client().ProduceSync(w.Ctx(), &kgo.Record{Topic: "t", Key: []byte("a")}).FirstErr())
-			time.Sleep(2 * time.Second)
-			w.source.Write("t", 0, "c")
-			time.Sleep(70 * time.Second)
-			w.Equal("the source", w.source.Read("t"), "1:b 3:c")
-		})
+		w.whileAway(w.purgeKeyA)
 		w.awaitWords("0:a 1:b 3:c")
 		w.awaitCopyEvents("compacted 2-4")
 		w.Equal("a warning", w.target.Logged("may lack tombstones"), true)
@@ -87,8 +80,8 @@ func TestAPromotionWaitsForTheLogStartOfTheSource(t *testing.T) {
 func TestAPromotionNamesRecordsThatTheSourceDeletedDuringAPause(t *testing.T) {
 	run(t, func(w *world) {
 		w.copyWords("a b c")
-		_, err := w.target.links().Pause(w.Ctx(), link.Change{Link: "old"})
-		w.Must(err, w.source.deleteBelow(2))
+		w.pauseLink()
+		w.Must(w.source.deleteBelow(2))
 		w.Equal("warnings", w.promote().Warnings,
 			[]string{"t-0 keeps offsets 0 to 1, which the source deleted while the topic was paused"})
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // A remote segment lists the aborted transactions of its records, also those whose markers are in later segments.
-func TestDiscardingTheAbortOfAForcedPromotionHidesNoCommittedRecord(t *testing.T) {
+func TestTheAbortOfAnUploadedTransactionIsNotDiscarded(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "log.local.retention.ms=1"}}, func(w *world) {
 		w.copyWords("a", keepHistory)
 		producer := w.source.begin("one", "t", "b")
@@ -27,12 +27,8 @@ func TestDiscardingTheAbortOfAForcedPromotionHidesNoCommittedRecord(t *testing.T
 			w.Eventually("uploads, without the abort marker", w.target.uploadedEnd, 2)
 			w.Eventually("local segments", func() any { return w.target.segmentFiles() }, 1)
 		})
-		if err := w.resumeLink(link.Change{Discard: true}); err != nil {
-			w.Rejected(err, kafka.PolicyViolation, "cannot be cut back")
-			return
-		}
-		w.awaitCopied("t")
-		w.Equal("committed records", w.target.Read("t", readCommitted), w.source.Read("t", readCommitted))
+		w.Rejected(w.resumeLink(link.Change{Discard: true}), kafka.PolicyViolation, "they end a transaction")
+		w.awaitStates("t=open")
 	})
 }
 

@@ -172,7 +172,7 @@ func AppendTopicLink(dst []byte, l *image.TopicLink) []byte {
 		return dst
 	}
 	dst = append(AppendString(AppendString(dst, l.Name), l.SourceCluster), l.SourceID[:]...)
-	for _, flag := range []bool{l.Keep, l.Erased, l.CopiedAgain, l.Forced} {
+	for _, flag := range []bool{l.Keep, l.Erased, l.CopiedAgain, l.Forced, l.Continued} {
 		dst = AppendBool(dst, flag)
 	}
 	dst = AppendConfigs(AppendString(append(dst, byte(l.State), byte(l.Before)), l.Reason), l.Configs)
@@ -191,7 +191,7 @@ func (c *Cursor) TopicLink() *image.TopicLink {
 	}
 	l := &image.TopicLink{
 		Name: c.String(), SourceCluster: c.String(), SourceID: c.UUID(),
-		Keep: c.Bool(), Erased: c.Bool(), CopiedAgain: c.Bool(), Forced: c.Bool(),
+		Keep: c.Bool(), Erased: c.Bool(), CopiedAgain: c.Bool(), Forced: c.Bool(), Continued: c.Bool(),
 		State: image.LinkState(c.Uint8()), Before: image.LinkState(c.Uint8()), Reason: c.String(), Configs: c.Configs(),
 		LinkedAt: c.Int64(), PromotedAt: c.Int64(),
 		Cuts: readList(c, 4, func(c *Cursor) image.LinkCut {

@@ -18,7 +18,8 @@ func linkSamples() []Command {
 		}, Topics: []LinkChange{{ID: kafka.TopicID{4}}, {
 			ID: kafka.TopicID{5}, Revision: 6, Epochs: []kafka.LeaderEpoch{7}, Link: &image.TopicLink{
 				Name: "old", SourceCluster: "c", SourceID: kafka.TopicID{8}, Keep: true, CopiedAgain: true, LinkedAt: 9,
-				State: image.LinkSealed, Before: image.LinkStopped, Reason: image.StopGone, Configs: configs, PromotedAt: 10,
+				Continued: true,
+				State:     image.LinkSealed, Before: image.LinkStopped, Reason: image.StopGone, Configs: configs, PromotedAt: 10,
 				Cuts: []image.LinkCut{{Offset: 11, Epoch: 12, SourceEnd: 13, Commit: []int64{14}}}, Revision: 15,
 			},
 		}}},

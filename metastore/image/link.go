@@ -68,6 +68,7 @@ type TopicLink struct {
 	Keep          bool
 	LinkedAt      int64 // Unix milliseconds
 	CopiedAgain   bool  // the topic has replaced an earlier copy
+	Continued     bool  // the topic had records when it was linked
 	Erased        bool  // an erasure was ordered for the topic
 	State         LinkState
 	Before        LinkState // to which LinkSealed, or a stop for StopGone, returns
@@ -95,6 +96,14 @@ type LinkCut struct {
 // Is reports whether the link, which may be nil, is in a state.
 func (l *TopicLink) Is(state LinkState) bool {
 	return l == nil && state == LinkNone || l != nil && l.State == state
+}
+
+// EmptyAt returns when the topic is known to have had no records, in Unix milliseconds, or 0.
+func (l *TopicLink) EmptyAt() int64 {
+	if l.Continued {
+		return 0
+	}
+	return l.LinkedAt
 }
 
 // Unsealed returns a copy of a link, which may be nil, in the state before LinkSealed.

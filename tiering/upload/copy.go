@@ -104,7 +104,7 @@ func (f *flight) wait(ctx context.Context) error {
 // plan lists what may be copied from an offset on, and remembers what waits for the high watermark.
 func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	settings := t.settings.Load()
-	if settings.Paused {
+	if settings.Paused || log.UploadsHeld() {
 		return nil, nil
 	}
 	state := UploadState{Segments: log.Segments(), RemoteEnd: from, Now: t.options.Now().UnixMilli()}

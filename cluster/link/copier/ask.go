@@ -92,7 +92,7 @@ func ask(ctx context.Context, client *source.Client, all []*comparison) error {
 	}
 	for _, c := range all {
 		start, err := starts.of(c)
-		c.start, c.err, c.end, c.epochEnd.EndOffset = start.EndOffset, err, -1, -1
+		c.start, c.startEpoch, c.err, c.end, c.epochEnd.EndOffset = start.EndOffset, start.Epoch, err, -1, -1
 		if end, err := ends.of(c); err == nil { // a new leader does not know it yet
 			c.end = end.EndOffset
 		}
@@ -100,6 +100,7 @@ func ask(ctx context.Context, client *source.Client, all []*comparison) error {
 			c.epochEnd, c.err = epochs.of(c)
 		}
 	}
+	readTombstoneLives(ctx, client, all)
 	return nil
 }
 

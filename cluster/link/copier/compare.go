@@ -27,6 +27,7 @@ type comparison struct {
 	leader     kafka.BrokerID
 	epoch      kafka.LeaderEpoch
 	start, end int64                  // end is -1 if unknown
+	startEpoch kafka.LeaderEpoch      // -1 if unknown
 	epochEnd   storage.EpochEndOffset // for latest; its offset is -1 if unknown
 	err        error
 }
@@ -68,7 +69,13 @@ func (c *comparison) conclude(ctx context.Context) error {
 		return err
 	}
 	end := c.Local.EndOffset()
-	s := &stream{partition: c.partition, broker: c.task.broker(c.leader), epoch: c.epoch, from: c.start, common: end}
+	if c.start >= end {
+		c.start = max(c.start, c.holeEnd.Load())
+	}
+	s := &stream{
+		partition: c.partition, broker: c.task.broker(c.leader), epoch: c.epoch,
+		from: c.start, fromEpoch: min(c.startEpoch, c.epoch), common: end,
+	}
 	if c.epochEnd.EndOffset >= 0 {
 		s.common = c.Local.DivergesAt(c.epochEnd)
 	}

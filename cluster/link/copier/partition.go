@@ -15,8 +15,8 @@ import (
 // The wait before a partition is compared with the source again doubles between these, until a fetch succeeds.
 const minBackoff, maxBackoff = 20 * time.Millisecond, 30 * time.Second
 
-// firstContact is how soon a topic's first leaders start to copy. A later one cannot tell what the source had when the
-// topic was linked, and reports all that an empty log has missed.
+// firstContact is how soon a link's first leaders start to copy. A later one cannot tell what the source had when the
+// link was created, and reports all that an empty log has missed.
 const firstContact = time.Minute
 
 // stopError is a failure that a retry in this leader epoch would not help.
@@ -56,7 +56,8 @@ type partition struct {
 	totals *totals
 	// writing holds a token while a stream takes a response, so that no comparison sees a log that is still growing.
 	writing       chan struct{}
-	followedStart atomic.Int64 // the last log start offset of the source that was applied here
+	followedStart int64        // only task.followStarts uses it
+	holeEnd       atomic.Int64 // where the source's records begin, if that is known to be above its log start offset
 	remoteWitness record.Batch // only comparisons use it
 
 	mu sync.Mutex // guards the fields below; those of a task and a broker are taken under it
@@ -70,6 +71,9 @@ type partition struct {
 	backoff   time.Duration
 	// epochAheadSince is when the log was first seen to have a newer leader epoch than the source.
 	epochAheadSince time.Time
+	// readLifeMs is the source's delete.retention.ms as a comparison read it at readLifeAt.
+	readLifeMs int64
+	readLifeAt time.Time
 }
 
 // progress is what is known of the source. It outlasts a leader epoch.
@@ -90,7 +94,11 @@ type progress struct {
 func newPartition(t *task, current replica.Copy, before *partition) *partition {
 	p := &partition{Copy: current, task: t, totals: &totals{}, writing: make(chan struct{}, 1)}
 	p.progress = progress{sourceEnd: -1, begun: time.Now(), firstStart: -1, firstEnd: current.Local.EndOffset()}
-	if current.Local.NowMs()-current.Link.LinkedAt > firstContact.Milliseconds() {
+	since := current.Link.LinkedAt
+	if of, found := t.options.Metadata.Image().Link(t.name); found && !current.Link.CopiedAgain {
+		since = min(since, of.CreatedAt) // a later topic may have appeared at the source long before it was linked
+	}
+	if current.Local.NowMs()-since > firstContact.Milliseconds() {
 		p.firstStart = 0
 	}
 	if before != nil {

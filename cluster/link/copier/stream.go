@@ -3,7 +3,6 @@ package copier
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -22,10 +21,6 @@ const (
 	// The leader is at most two commitWindows ahead of its high watermark, so that followers stay in the ISR.
 	commitWindow = 64 << 20
 	commitWait   = 10 * time.Millisecond
-	// minTombstoneLife is the least delete.retention.ms that is acted on. No copy could keep up with much less.
-	minTombstoneLife = time.Minute
-	// defaultTombstoneLife is Kafka's default.
-	defaultTombstoneLife = 24 * time.Hour
 )
 
 // stream fetches a partition from one leader of the source, in one of its leader epochs, until anything fails. It
@@ -35,7 +30,9 @@ type stream struct {
 	broker *broker
 	epoch  kafka.LeaderEpoch
 	from   int64 // the source's log start offset at the comparison
-	common int64 // the offset up to which the leader epochs agree
+	// fromEpoch is the source's leader epoch at from, or -1.
+	fromEpoch kafka.LeaderEpoch
+	common    int64 // the offset up to which the leader epochs agree
 	// witness is the header of the last local batch below common, or nil. The stream first fetches that batch again.
 	witness record.Batch
 
@@ -121,7 +118,12 @@ func (s *stream) take(response replica.Fetched) error {
 		}
 	}
 	if len(response.Records) == 0 && s.from > s.Local.EndOffset() && response.HighWatermark == s.from {
-		records = record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
+		empty := record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
+		empty.SetLeaderEpoch(max(s.fromEpoch, s.Local.LatestEpoch()))
+		records = empty
+	}
+	if err := s.checkHole(records, response.LogStartOffset); err != nil {
+		return err
 	}
 	if breakage.LinkDropsAborts {
 		records = withoutAborts(records)
@@ -130,6 +132,25 @@ func (s *stream) take(response replica.Fetched) error {
 	size, err := s.append(records, response.HighWatermark)
 	s.noteCopied(size)
 	return errors.Join(err, corrupt)
+}
+
+// checkHole treats missing offsets at the start of the source's log as a gap if a transaction is open before them. A
+// source that is a copy itself has such a hole until its log start offset has followed.
+func (s *stream) checkHole(records []byte, sourceStart int64) error {
+	end := s.Local.EndOffset()
+	first, _, err := record.Next(records)
+	if err != nil || sourceStart < end {
+		return nil //nolint:nilerr // append reports a corrupt batch
+	}
+	begins := first.BaseOffset()
+	if first.Count() == 0 && !first.HasProducerID() {
+		begins = first.NextOffset()
+	}
+	if begins <= max(end, s.from) || len(openTransactions(s.Local)) == 0 {
+		return nil
+	}
+	s.holeEnd.Store(begins)
+	return fmt.Errorf("the source has no records from offset %d to %d", end, begins-1)
 }
 
 func (s *stream) checkWitness(theirs record.Batch) error {
@@ -202,81 +223,6 @@ func (s *stream) noteGap(end int64) {
 		s.task.logger.Warn("the source deleted records before they were copied", "partition", s.TopicPartition().String(),
 			"from", end, "to", s.from)
 	}
-}
-
-// noteCompacted reports a range that may lack tombstones in a copy that is not compacted, such as an archive. It
-// continues, because stopping would only let the source remove more.
-func (s *stream) noteCompacted(start, end int64) {
-	s.mu.Lock()
-	reported := start < s.compactedEnd
-	if !reported {
-		s.compactedEnd = end
-	}
-	s.mu.Unlock()
-	if !reported {
-		s.noteEvent(link.EventCompacted, start, end)
-		s.task.logger.Warn("the source compacted records before they were copied, so the copy may lack tombstones",
-			"partition", s.TopicPartition().String(), "from", start, "to", end)
-	}
-}
-
-// tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
-func (s *stream) tombstoneLifeMs() int64 {
-	const name = "delete.retention.ms"
-	life := s.Config().DeleteRetentionMs
-	if topic, _ := s.task.options.Metadata.Image().HeadingByID(s.ID().ID); topic.Link != nil {
-		if copied, err := strconv.ParseInt(topic.Link.Configs[name], 10, 64); err == nil {
-			life = copied
-		} else if topic.Configs[name] != "" {
-			life = defaultTombstoneLife.Milliseconds()
-		}
-	}
-	return max(life, minTombstoneLife.Milliseconds())
-}
-
-// checkMarkers stops a copy that is not compacted if the marker of an open transaction may be gone. The producer's next
-// one would decide its records. A marker outlives its records by delete.retention.ms.
-func (s *stream) checkMarkers() error {
-	s.mu.Lock()
-	caughtUp, firstEnd := s.caughtUp, s.firstEnd
-	s.mu.Unlock()
-	life := s.tombstoneLifeMs()
-	if s.Config().CleanupCompact || time.Since(caughtUp).Milliseconds() <= life {
-		return nil
-	}
-	last := s.Local.LastRecordsOfProducers()
-	for _, open := range openTransactions(s.Local) {
-		copiedAt := last[open.ProducerID].AppendedAt
-		if last[open.ProducerID].LastDataOffset < firstEnd { // a restart or replication has reset that time
-			copiedAt = min(copiedAt, max(open.Timestamp, s.Link.LinkedAt))
-		}
-		if s.Local.NowMs()-copiedAt > life {
-			return stopf(image.StopGap, "the source compacted the records from offset %d on before they were copied, so the "+
-				"outcome of the transaction of producer %d at offset %d is unknown", s.Local.EndOffset(), open.ProducerID,
-				open.FirstOffset)
-		}
-	}
-	return nil
-}
-
-// mayLackTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of
-// a copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
-func (s *stream) mayLackTombstones() bool {
-	end := s.Local.EndOffset()
-	if end <= s.from && !s.Link.Keep {
-		return false
-	}
-	life := s.tombstoneLifeMs()
-	s.mu.Lock()
-	known := later(s.caughtUp, s.emptyAt)
-	s.mu.Unlock()
-	now := s.Local.NowMs()
-	if time.Since(known).Milliseconds() <= life || now-s.Link.LinkedAt <= life {
-		return false
-	}
-	// A new leader knows only that the tombstone was written after its last batch.
-	last := s.HeaderAt(end - 1)
-	return last == nil || last.MaxTimestamp() > now || last.MaxTimestamp() < now-life
 }
 
 // noteSource takes the offsets of a response that continues the log.

@@ -209,7 +209,7 @@ func (p *partition) followStart(ctx context.Context) bool {
 	p.mu.Lock()
 	start, verified := p.sourceStart, p.stream != nil && p.stream.verified
 	p.mu.Unlock()
-	if !verified || start <= max(p.followedStart.Load(), p.Local.ShownStartOffset()) || p.Config().Hold {
+	if !verified || start <= p.Local.ShownStartOffset() || p.Link.Keep && start <= p.followedStart || p.Config().Hold {
 		return true
 	}
 	if start > p.Local.HighWatermark() {
@@ -224,6 +224,6 @@ func (p *partition) followStart(ctx context.Context) bool {
 		}
 		return false
 	}
-	p.followedStart.Store(start)
+	p.followedStart = start
 	return true
 }

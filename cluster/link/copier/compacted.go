@@ -1,0 +1,126 @@
+package copier
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The functions of this file judge what the source's compaction may have removed before it was copied.
+
+const (
+	tombstoneSetting = "delete.retention.ms"
+	// minTombstoneLife is the least delete.retention.ms that is acted on. No copy could keep up with much less.
+	minTombstoneLife = time.Minute
+	// defaultTombstoneLife is Kafka's default.
+	defaultTombstoneLife = 24 * time.Hour
+)
+
+// readTombstoneLives reads delete.retention.ms for the partitions that may have been behind for longer. The copied
+// setting can be as old as their records. If the read fails, that one still applies.
+func readTombstoneLives(ctx context.Context, client *source.Client, all []*comparison) {
+	var names []string
+	for _, c := range all {
+		c.mu.Lock()
+		if time.Since(c.caughtUp) > minTombstoneLife && c.latest >= 0 && c.end != c.Local.EndOffset() {
+			names = append(names, c.TopicPartition().Topic)
+		}
+		c.mu.Unlock()
+	}
+	if len(names) == 0 {
+		return
+	}
+	configs := client.Configs(ctx, slices.Compact(names))
+	for _, c := range all {
+		value := configs[c.TopicPartition().Topic].Value[tombstoneSetting].Value
+		if life, err := strconv.ParseInt(value, 10, 64); err == nil {
+			c.mu.Lock()
+			c.readLifeMs, c.readLifeAt = life, time.Now()
+			c.mu.Unlock()
+		}
+	}
+}
+
+// noteCompacted reports a range that may lack tombstones in a copy that is not compacted, such as an archive. It
+// continues, because stopping would only let the source remove more.
+func (s *stream) noteCompacted(start, end int64) {
+	s.mu.Lock()
+	reported := start < s.compactedEnd
+	if !reported {
+		s.compactedEnd = end
+	}
+	s.mu.Unlock()
+	if !reported {
+		s.noteEvent(link.EventCompacted, start, end)
+		s.task.logger.Warn("the source compacted records before they were copied, so the copy may lack tombstones",
+			"partition", s.TopicPartition().String(), "from", start, "to", end)
+	}
+}
+
+// tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
+func (s *stream) tombstoneLifeMs() int64 {
+	life := s.Config().DeleteRetentionMs
+	if topic, _ := s.task.options.Metadata.Image().HeadingByID(s.ID().ID); topic.Link != nil {
+		if copied, err := strconv.ParseInt(topic.Link.Configs[tombstoneSetting], 10, 64); err == nil {
+			life = copied
+		} else if topic.Configs[tombstoneSetting] != "" {
+			life = defaultTombstoneLife.Milliseconds()
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.readLifeAt) < staleMetadata {
+		life = min(life, s.readLifeMs)
+	}
+	return max(life, minTombstoneLife.Milliseconds())
+}
+
+// checkMarkers stops a copy that is not compacted if the marker of an open transaction may be gone. The producer's next
+// one would decide its records. A marker outlives its records by delete.retention.ms.
+func (s *stream) checkMarkers() error {
+	s.mu.Lock()
+	caughtUp, firstEnd := s.caughtUp, s.firstEnd
+	s.mu.Unlock()
+	life := s.tombstoneLifeMs()
+	if s.Config().CleanupCompact || time.Since(caughtUp).Milliseconds() <= life {
+		return nil
+	}
+	last := s.Local.LastRecordsOfProducers()
+	for _, open := range openTransactions(s.Local) {
+		copiedAt := last[open.ProducerID].AppendedAt
+		if last[open.ProducerID].LastDataOffset < firstEnd { // a restart or replication has reset that time
+			copiedAt = min(copiedAt, max(open.Timestamp, s.Link.EmptyAt()))
+		}
+		if s.Local.NowMs()-copiedAt > life {
+			return stopf(image.StopGap, "the source compacted the records from offset %d on before they were copied, so the "+
+				"outcome of the transaction of producer %d at offset %d is unknown", s.Local.EndOffset(), open.ProducerID,
+				open.FirstOffset)
+		}
+	}
+	return nil
+}
+
+// mayLackTombstones is called when the source has compacted what comes next. It may then have removed the tombstone of
+// a copied record, if delete.retention.ms has passed since both the record was copied and the tombstone was written.
+func (s *stream) mayLackTombstones() bool {
+	end := s.Local.EndOffset()
+	if end <= s.from && !s.Link.Keep {
+		return false
+	}
+	life := s.tombstoneLifeMs()
+	s.mu.Lock()
+	known := later(s.caughtUp, s.emptyAt)
+	s.mu.Unlock()
+	now := s.Local.NowMs()
+	if time.Since(known).Milliseconds() <= life || now-s.Link.EmptyAt() <= life {
+		return false
+	}
+	// A new leader knows only that the tombstone was written after its last batch.
+	last := s.HeaderAt(end - 1)
+	return last == nil || last.MaxTimestamp() > now || last.MaxTimestamp() < now-life
+}
