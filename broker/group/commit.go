@@ -58,7 +58,7 @@ func (t turn) checkCommit(by machine.Committer) (machine.PartitionCheck, error) 
 		case by.Generation < 0:
 			t.put(t.slot, classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now))
 		case by.Version >= groupNotFoundFrom:
-			return nil, kafka.GroupIDNotFound
+			return nil, t.unknownMember(kafka.GroupIDNotFound)
 		default:
 			return nil, kafka.IllegalGeneration
 		}

@@ -32,8 +32,11 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 			return existing.Heartbeat(t.now, h)
 		}
 		from, isClassic := t.slot.group.(*classic.Group)
-		if request.MemberEpoch != 0 || t.slot.group != nil && !isClassic {
+		if t.slot.group != nil && !isClassic {
 			return machine.Step{}, noConsumerGroup(request.Group)
+		}
+		if request.MemberEpoch != 0 {
+			return machine.Step{}, t.unknownMember(noConsumerGroup(request.Group))
 		}
 		group := consumer.New(request.Group, settings, c.options.Cluster)
 		if isClassic {

@@ -63,6 +63,15 @@ func (c *Coordinator) follows(group, topic string) bool {
 	return c.options.Links != nil && c.options.Links.Follows(group, topic)
 }
 
+// unknownMember replaces the error for a member whose group does not exist here, if a link copies that group. The
+// member may have joined at the source: it rejoins after UNKNOWN_MEMBER_ID, whereas GROUP_ID_NOT_FOUND is fatal.
+func (t turn) unknownMember(notFound error) error {
+	if t.coordinator.follows(t.slot.id, "") {
+		return kafka.UnknownMemberID
+	}
+	return notFound
+}
+
 // fetchLinked is Fetch after a fresh copy of the offsets that still follow a source. No lock is held meanwhile.
 func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
 	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }

@@ -98,6 +98,9 @@ func (c *Coordinator) ShareHeartbeat(request *kmsg.ShareGroupHeartbeatRequest, c
 	}
 	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
 		group, err := t.shareGroup(request.MemberEpoch == membership.JoinEpoch)
+		if err != nil && t.slot.group == nil {
+			err = t.unknownMember(err)
+		}
 		if err != nil {
 			return nil, err
 		}

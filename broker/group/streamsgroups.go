@@ -45,7 +45,7 @@ func (c *Coordinator) StreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatReques
 			return existing.Heartbeat(t.now, t.waiter, h)
 		}
 		if request.MemberEpoch != membership.JoinEpoch {
-			return machine.Step{}, noStreamsGroup(request.Group)
+			return machine.Step{}, t.unknownMember(noStreamsGroup(request.Group))
 		}
 		var tombstones []coordinator.Record
 		if old := t.slot.group; old != nil {

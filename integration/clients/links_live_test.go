@@ -92,7 +92,7 @@ func TestLongLinkMovesALiveKafkaWhileBothSidesAreKilled(t *testing.T) {
 }
 
 // One proxy stands for a DNS name, and the other for a firewall that closes Kafka to all but the link.
-// Members of the consumer protocol and franz-go's consumers do need a restart, as the migration guide says.
+// franz-go's clients do need a restart, as the migration guide says: they never adopt a new topic id.
 func TestLongLinkMovesClientsWithoutARestart(t *testing.T) {
 	name, firewall := startKafkaProxy(t, nil), startKafkaProxy(t, nil)
 	m, listener := startProxiedMigration(t, firewall)
@@ -103,7 +103,8 @@ func TestLongLinkMovesClientsWithoutARestart(t *testing.T) {
 	for _, a := range producers {
 		a.start(name.address)
 	}
-	groups := m.joinGroups(linkSide{process.Other(t, name.address), m, m.source.admin}, "java.classic", "librdkafka.classic")
+	groups := m.joinGroups(linkSide{process.Other(t, name.address), m, m.source.admin},
+		"java.classic", "java.consumer", "librdkafka.classic", "librdkafka.consumer")
 	m.link("create", "--from", m.source.Kafka).Output(t)
 	m.awaitProgress(producers)
 	groups.awaitEnd()
