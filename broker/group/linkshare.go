@@ -35,7 +35,7 @@ func (t turn) openState(state sharestate.State, tp kafka.TopicIDPartition, epoch
 	case len(state.Lineage) == 0 && state.End() > log.End:
 		return state, fmt.Errorf("the link has not reached offset %d yet: %w", state.End(), kafka.CoordinatorLoadInProgress)
 	}
-	return state.OpenLinked(epoch, log)
+	return state.Open(epoch, log)
 }
 
 // claimStarts starts a lookup whose results stop following the source. The leader's next attempt repeats a failed one.

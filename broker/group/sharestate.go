@@ -129,7 +129,11 @@ func (c *Coordinator) WriteShareState(request *kmsg.WriteShareGroupStateRequest)
 					if err := state.CheckWriter(p.StateEpoch, kafka.LeaderEpoch(p.LeaderEpoch)); err != nil {
 						return state, err
 					}
-					return state.Merge(p.StartOffset, rangesOf(p.StateBatches))
+					log, err := sharestate.LogOf(&p.UnknownTags)
+					if err != nil {
+						return state, err
+					}
+					return state.Follow(log).Merge(p.StartOffset, rangesOf(p.StateBatches))
 				})
 				if err != nil {
 					result.ErrorCode, result.ErrorMessage = int16(errorCode(err)), problem(err)

@@ -39,13 +39,8 @@ func (q Queue) Bounds(isolation Isolation) (start, end int64, err error) {
 
 // Lineage returns the log's leader epochs, by which the coordinator finds state that refers to other records.
 func (q Queue) Lineage() (sharestate.Log, error) {
-	lineage := sharestate.Log{End: q.log.EndOffset(), Attached: q.Attached()}
-	state := q.state.Load()
-	cut, _ := q.linkCut(state)
+	lineage := sharestate.Log{End: q.log.EndOffset(), Attached: q.Attached(), Linked: q.Linked()}
 	for _, entry := range q.log.Epochs() {
-		if state.linked() || entry.Epoch < cut.Epoch { // a source's epochs say nothing about the leaders here
-			continue
-		}
 		lineage.Epochs = append(lineage.Epochs, sharestate.EpochStart{Epoch: entry.Epoch, Offset: entry.StartOffset})
 	}
 	return lineage, q.Err()

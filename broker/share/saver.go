@@ -96,12 +96,20 @@ func (e *exchange) add(p *partition) {
 		e.addWrite(p)
 	}
 	p.mu.Unlock()
-	if skip || !opens {
+	if skip || !opens && !p.queue.Linked() {
 		return
 	}
 	lineage, err := p.queue.Lineage()
 	if err != nil {
 		p.fail(err)
+		return
+	}
+	const tagItems = 4 // decoding a tagged field takes much memory, which the coordinator limits
+
+	if !opens { // read after the window, so it has the epochs of all records in the write
+		lineage = lineage.Recent()
+		sharestate.SetLog(&e.write.Topics[len(e.write.Topics)-1].Partitions[0].UnknownTags, lineage)
+		e.items += tagItems + len(lineage.Epochs)
 		return
 	}
 	asked := kmsg.ReadShareGroupStateRequestTopicPartition{
@@ -111,7 +119,6 @@ func (e *exchange) add(p *partition) {
 	e.read.Topics = append(e.read.Topics, kmsg.ReadShareGroupStateRequestTopic{
 		TopicID: p.queue.ID().ID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{asked},
 	})
-	const tagItems = 4 // decoding a tagged field takes much memory, which the coordinator limits
 	e.reading, e.items = append(e.reading, p), e.items+tagItems+len(lineage.Epochs)
 }
 

@@ -13,7 +13,7 @@ import (
 
 const (
 	version int16 = 0
-	// logTag is the tagged field for the Log in a partition of ReadShareGroupState, far above Kafka's own.
+	// logTag is the tagged field for the Log in a partition of Read- and WriteShareGroupState, far above Kafka's own.
 	logTag = 10000
 )
 
@@ -46,7 +46,7 @@ func Parse(encoded []byte) (State, error) {
 	return s, nil
 }
 
-// Tags are the tagged fields of a partition in a ReadShareGroupState request (kmsg.Tags).
+// Tags are the tagged fields of a partition in a Read- or WriteShareGroupState request (kmsg.Tags).
 type Tags interface {
 	Set(key uint32, value []byte)
 	Each(visit func(key uint32, value []byte))
@@ -54,7 +54,11 @@ type Tags interface {
 
 // SetLog adds the leader's log to a request.
 func SetLog(tags Tags, log Log) {
-	tags.Set(logTag, kbin.AppendBool(appendEpochs(appendVarints(nil, log.End), log.Epochs), log.Attached))
+	value := kbin.AppendBool(appendEpochs(appendVarints(nil, log.End), log.Epochs), log.Attached)
+	if log.Linked { // only from feature level 8 on
+		value = kbin.AppendBool(value, true)
+	}
+	tags.Set(logTag, value)
 }
 
 // LogOf returns the log of a request. Without the tagged field, it returns one that cuts nothing.
@@ -64,6 +68,7 @@ func LogOf(tags Tags) (Log, error) {
 		if key == logTag {
 			b := kbin.Reader{Src: value}
 			log = Log{End: b.Varlong(), Epochs: readEpochs(&b), Attached: b.Bool()}
+			log.Linked = len(b.Src) > 0 && b.Bool()
 			valid = b.Ok() && log.End >= 0
 		}
 	})

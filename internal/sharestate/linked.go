@@ -1,7 +1,7 @@
 package sharestate
 
 import (
-	"math"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -13,12 +13,12 @@ const (
 	Claimed kafka.LeaderEpoch = -3 // a member here has received it
 )
 
-// OpenLinked is Open for the log of a linked topic, in which this cluster's leader epochs leave no trace. The lineage
-// says so, or a leader would take the missing epoch for a truncation once the link is deleted.
-func (s State) OpenLinked(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
-	s, err := s.Open(leaderEpoch, log)
-	if err == nil {
-		s.Lineage = []EpochStart{{leaderEpoch, math.MaxInt64}}
+// Follow notes the epochs that a linked log has gained since its leader opened the state. The next leader would
+// otherwise take their records for a divergence. Like Merge, it moves nothing back.
+func (s State) Follow(log Log) State {
+	n, known := len(log.Epochs), len(s.Lineage)
+	if n > 0 && known > 0 && log.Epochs[n-1].Epoch > s.Lineage[known-1].Epoch {
+		s.Lineage = slices.Clone(log.Recent().Epochs)
 	}
-	return s, err
+	return s
 }

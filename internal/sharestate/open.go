@@ -23,6 +23,8 @@ type Log struct {
 	// Attached says that the epochs are those of a read replica's source. The replica's leader epoch is at least that of
 	// every record that it serves, but its own elections leave no trace in the log.
 	Attached bool
+	// Linked says that the epochs are those of a link's source, which may start more while the leader stays the same.
+	Linked bool
 }
 
 // Open hands the state to a leader, which fences earlier ones. It cuts the state where the leader's log differs from
@@ -35,11 +37,21 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 		return s, nil
 	}
 	s = s.Cut(s.divergence(log))
-	s.LeaderEpoch, s.Lineage = leaderEpoch, slices.Clone(log.Epochs[max(len(log.Epochs)-maxLineage, 0):])
-	if n := len(s.Lineage); n == 0 || s.Lineage[n-1].Epoch < leaderEpoch {
-		s.Lineage = append(s.Lineage, EpochStart{leaderEpoch, log.End})
+	s.LeaderEpoch, s.Lineage = leaderEpoch, slices.Clone(log.Recent().Epochs)
+	own := leaderEpoch
+	if log.Linked { // the leader's epoch leaves no trace, and the source may use its number for other records
+		own = kafka.NoLeaderEpoch
+	}
+	if n := len(s.Lineage); n == 0 || s.Lineage[n-1].Epoch < own {
+		s.Lineage = append(s.Lineage, EpochStart{own, log.End})
 	}
 	return s, nil
+}
+
+// Recent returns the log with only the epochs that a state remembers.
+func (l Log) Recent() Log {
+	l.Epochs = l.Epochs[max(len(l.Epochs)-maxLineage, 0):]
+	return l
 }
 
 // divergence returns the first offset at which a log may have other records than the state's log had (KIP-279).
