@@ -94,6 +94,7 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 				return nil, nil, err
 			}
 			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
+			linked.markCommit(value)
 			if cutAt > 0 { // so that clamp leaves it alone, also if this clock is behind
 				value.CommitTimestamp = max(value.CommitTimestamp, cutAt+1)
 			}

@@ -32,14 +32,21 @@ func (p LinkedPartition) cutState(state sharestate.State) sharestate.State {
 	return state.Cut(p.CutOffset)
 }
 
+// markCommit distinguishes a commit without a leader epoch from those before a resume, which cutOffset moves back.
+func (p LinkedPartition) markCommit(value *kmsg.OffsetCommitValue) {
+	if p.Linked && p.PromotedAt > 0 && kafka.LeaderEpoch(value.LeaderEpoch) == kafka.NoLeaderEpoch {
+		value.LeaderEpoch = int32(sharestate.Claimed)
+	}
+}
+
 // cutOffset adapts a stored offset to the partition's last promotion, and reports whether it has to be stored again.
 func (p LinkedPartition) cutOffset(group string, value *kmsg.OffsetCommitValue) (changed bool) {
 	epoch, offset := kafka.LeaderEpoch(value.LeaderEpoch), value.Offset
 	earlier := p.promoted() && value.CommitTimestamp <= p.PromotedAt
 	switch {
 	case p.PromotedAt == 0:
-	case p.Linked && epoch >= p.CutEpoch && offset > p.CutOffset: // a resume has discarded these records
-		offset = p.CutOffset
+	case p.Linked && (epoch >= p.CutEpoch || epoch == kafka.NoLeaderEpoch && !kafka.IsImportPosition(group)):
+		offset = min(offset, p.CutOffset) // a resume has discarded these records
 	case epoch < kafka.NoLeaderEpoch || earlier && epoch < p.CutEpoch:
 		offset = p.limit(group, offset)
 	}

@@ -192,7 +192,8 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 	if !found || topic.Link == nil {
 		return linked
 	}
-	linked.Linked, linked.LeaderEpoch = topic.Linked() && !topic.Link.Is(image.LinkEnding), p.Epoch
+	resuming := topic.Link.Is(image.LinkSealed) && topic.Link.Before == image.LinkOpen // which may still fail
+	linked.Linked, linked.LeaderEpoch = topic.Linked() && !topic.Link.Is(image.LinkEnding) && !resuming, p.Epoch
 	if linked.Linked {
 		linked.LinkedAt = topic.Link.LinkedAt
 	}
