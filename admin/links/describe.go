@@ -2,6 +2,8 @@ package links
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
@@ -41,9 +43,49 @@ func (a *API) describeAll(ctx context.Context, timeout time.Duration, sees healt
 	return all
 }
 
+// withDeleted adds the deleted links whose topics are still read-only. Health and metrics leave them out, because
+// nothing has failed.
+func withDeleted(all []view.Link, img *image.Image, sees health.Sight) []view.Link {
+	deleted := map[string]*link.Status{}
+	for topic := range img.Headings() {
+		if !topic.Linked() {
+			continue
+		}
+		name := topic.Link.Name
+		if _, exists := img.Link(name); exists || slices.ContainsFunc(all, func(l view.Link) bool { return l.Name == name }) {
+			continue
+		}
+		if deleted[name] == nil {
+			deleted[name] = &link.Status{
+				Link:  image.Link{Name: name, SourceCluster: topic.Link.SourceCluster, Bootstrap: []string{}},
+				State: link.Stopped, Progress: unknownProgress(),
+				Error: "the link was deleted, so producers of its remaining topics wait. Create a link to continue copying, " +
+					"or run `firn link promote " + name + " --now` to allow writes",
+			}
+		}
+		deleted[name].Topics = append(deleted[name].Topics, link.TopicStatus{
+			Topic: topic.Name, State: link.Stopped, Stop: image.StopLinkDeleted, Partitions: int(topic.PartitionCount),
+			Progress: unknownProgress(), SourceRetentionMs: -1,
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(deleted)) {
+		shown := describe(img, deleted[name], sees)
+		for i := range shown.Topics {
+			shown.Topics[i].Advice = "" // the link's reason has it for all
+		}
+		shown.Deleted = true
+		all = append(all, shown)
+	}
+	return all
+}
+
+func unknownProgress() link.Progress {
+	return link.Progress{RecordsBehind: -1, SecondsBehind: -1, BytesPerSecond: -1, SecondsLeft: -1}
+}
+
 // withoutController returns what this node's metadata says about the links.
 func withoutController(img *image.Image, cause error) (all []link.Status) {
-	unknown := link.Progress{RecordsBehind: -1, SecondsBehind: -1, BytesPerSecond: -1, SecondsLeft: -1}
+	unknown := unknownProgress()
 	for _, stored := range img.Links() {
 		status := link.Status{
 			Link: *stored, State: view.LinkUnknown, Error: "failed to reach the controller: " + cause.Error(), Progress: unknown,

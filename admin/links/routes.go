@@ -71,18 +71,22 @@ func slow[T any](handle func(*http.Request, *call.Caller) (T, error)) call.Handl
 }
 
 func (a *API) list(r *http.Request, c *call.Caller) (view.Links, error) {
+	return view.Links{Links: a.status(r, c), Change: c.Change(access.Alter, acl.Cluster())}, nil
+}
+
+func (a *API) status(r *http.Request, c *call.Caller) []view.Link {
 	all := a.describeAll(r.Context(), statusTimeout, sightOf(c))
-	return view.Links{Links: all, Change: c.Change(access.Alter, acl.Cluster())}, nil
+	return withDeleted(all, a.Metadata.Image(), sightOf(c))
 }
 
 func (a *API) get(r *http.Request, c *call.Caller) (view.Link, error) {
 	name := r.PathValue("name")
 	if _, found := a.Metadata.Image().Link(name); !found { // another node may just have created it
-		if _, err := a.stored(r); err != nil {
+		if _, err := a.stored(r); err != nil && len(a.Metadata.Image().LinkTopics(name)) == 0 {
 			return view.Link{}, err
 		}
 	}
-	all := a.describeAll(r.Context(), statusTimeout, sightOf(c))
+	all := a.status(r, c)
 	if i := slices.IndexFunc(all, func(l view.Link) bool { return l.Name == name }); i >= 0 {
 		return all[i], nil
 	}

@@ -68,6 +68,8 @@ type Link struct {
 	Name    string      `json:"name"`
 	Source  string      `json:"source"` // the source's cluster id
 	Options LinkOptions `json:"options"`
+	// The link was deleted. It is listed, without its options, while it has topics that were not promoted.
+	Deleted bool `json:"deleted,omitempty"`
 	// The state of the topic that most needs attention, or `unknown` if the controller does not respond.
 	State       string       `json:"state"`
 	Reason      string       `json:"reason,omitempty"` // an error that affects the whole link

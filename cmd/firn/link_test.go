@@ -156,6 +156,23 @@ func TestTheLinkGuideKeepsAStandbyAndAnArchive(t *testing.T) {
 	}
 }
 
+func TestStatusShowsTheTopicsThatADeletedLinkLeftReadOnly(t *testing.T) {
+	source, s := startLinkNode(t), startLinkNode(t)
+	source.ok(t, "", "topic create orders payments")
+	at := " -b " + s.broker
+	expect(t, 0, "link create old --from "+source.broker+at)
+	expect(t, 0, "link promote old payments"+at)
+	expect(t, 0, "link delete old"+at, "left topic orders read-only")
+	for _, line := range []string{"link status", "link status old"} {
+		expect(t, 0, line+at, "link old: deleted", "orders stopped 1", "firn link promote old --now")
+	}
+	expect(t, 1, "link status old --wait"+at, "link old was deleted")
+	expect(t, 0, "link create other --topics none --from "+source.broker+at)
+	expect(t, 0, "link status --wait"+at, "link old: deleted", "link other: following")
+	expect(t, 0, "link promote old --now"+at, "Promoted 1 topic: orders")
+	expect(t, 1, "link status old"+at, "does not exist")
+}
+
 func TestLinkedSchemasAreReadOnlyUntilThePromotion(t *testing.T) {
 	source := startRegistry(t)
 	expect(t, 0, "schema add money money.avsc", "with id 1")

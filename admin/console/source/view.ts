@@ -435,6 +435,7 @@ export type Link = {
   name: string;
   source: string;
   options: LinkOptions;
+  deleted?: boolean;
   state: string;
   reason?: string;
   progress: LinkProgress;

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ func statusCommand() *cobra.Command {
 		Aliases: []string{"list", "ls"},
 		Short:   "Show the lag, topics and groups of links",
 		Long: "Show the state and lag of each linked topic, open transactions, gaps and truncations, groups that\n" +
-			"are active on both clusters, and topics that still grow at the source after their promotion.",
+			"are active on both clusters, and topics that still grow at the source after their promotion. A\n" +
+			"deleted link is listed while it has topics that were not promoted.",
 		Args: takesName(cobra.MaximumNArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -68,7 +70,13 @@ func (s *status) firstBehind() (behind *view.Link, err error) {
 	if len(s.Links) == 0 {
 		return nil, errors.New("there is no link to wait for")
 	}
+	if !slices.ContainsFunc(s.Links, func(link view.Link) bool { return !link.Deleted }) {
+		return nil, fmt.Errorf("link %s was deleted", s.Links[0].Name)
+	}
 	for i, link := range s.Links {
+		if link.Deleted {
+			continue
+		}
 		switch link.State {
 		case view.LinkFollowing, view.LinkOpen:
 		case view.LinkStopped, view.LinkPaused:

@@ -20,11 +20,16 @@ func (s *status) WriteText(w io.Writer) error {
 			fmt.Fprintln(w)
 		}
 		link := &s.Links[i]
-		line(w, "%s", summary(link))
-		line(w, "source: %s, cluster %s, last response %s", strings.Join(link.Options.From, ","), link.Source,
-			ago(link.ContactAt))
-		line(w, "groups: %d at the source, %d here, %d on both sides", len(groups(link, view.LinkGroupAtSource)),
-			len(groups(link, view.LinkGroupHere)), len(groups(link, view.LinkGroupOnBoth)))
+		if link.Deleted {
+			line(w, "link %s: deleted", link.Name)
+			line(w, "source: cluster %s", link.Source)
+		} else {
+			line(w, "%s", summary(link))
+			line(w, "source: %s, cluster %s, last response %s", strings.Join(link.Options.From, ","), link.Source,
+				ago(link.ContactAt))
+			line(w, "groups: %d at the source, %d here, %d on both sides", len(groups(link, view.LinkGroupAtSource)),
+				len(groups(link, view.LinkGroupHere)), len(groups(link, view.LinkGroupOnBoth)))
+		}
 		if err := writeTopics(w, link.Topics); err != nil {
 			return err
 		}

@@ -44,6 +44,9 @@ const progress: Column<Copy>[] = [
   figure("Time left", "seconds_left", seconds),
 ];
 
+const source = (link: view.Link) =>
+  link.deleted ? "none: the link was deleted" : visible(link.options.from.join(", "));
+
 export function Links() {
   const asked = useDocument<view.Links>(view.PathLinks, refreshMs);
   return (
@@ -61,7 +64,7 @@ export function Links() {
             }
             columns={[
               { head: "Link", cell: (l) => <a href={href(["links", l.name])}>{l.name}</a> },
-              { head: "Source", kind: "prose", cell: (l) => visible(l.options.from.join(", ")) },
+              { head: "Source", kind: "prose", cell: source },
               ...progress,
               { head: "Topics", kind: "number", cell: (l) => count(l.topics.length) },
               { head: "Warnings", kind: "number", cell: (l) => count(problems(l).length + l.events.length) },
@@ -79,7 +82,7 @@ export function Link({ name }: { name: string }) {
   const may = asked.data?.change;
   const verb =
     link?.state === view.LinkPaused || link?.topics.some((t) => t.state === view.LinkPaused) ? "Resume" : "Pause";
-  const actions = link && link.state !== view.LinkOpen && (
+  const actions = link && !link.deleted && link.state !== view.LinkOpen && (
     <>
       <Act may={may} onClick={opens(<PauseOrResume name={name} verb={verb} />)}>
         {verb}
@@ -125,11 +128,11 @@ function Status(link: view.Link) {
       <Facts
         plain
         facts={{
-          Source: visible(link.options.from.join(", ")),
+          Source: source(link),
           Cluster: visible(link.source),
           "Last response": link.contact_at > 0 ? <Time at={link.contact_at} /> : unknown,
           "Rate limit": link.options.rate ? `${size(link.options.rate)}/s` : undefined,
-          Retention: link.options.keep ? "independent of the source" : "follows the source",
+          Retention: link.deleted ? undefined : link.options.keep ? "independent of the source" : "follows the source",
         }}
       />
       {notes.slice(0, all ? undefined : maxNotes).map((text) => (
