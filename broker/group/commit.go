@@ -58,7 +58,7 @@ func (t turn) checkCommit(by machine.Committer) (machine.PartitionCheck, error) 
 		case by.Generation < 0:
 			t.put(t.slot, classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now))
 		case by.Version >= groupNotFoundFrom:
-			return nil, kafka.GroupIDNotFound
+			return nil, t.unknownMember(kafka.GroupIDNotFound)
 		default:
 			return nil, kafka.IllegalGeneration
 		}
@@ -94,6 +94,7 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 				return nil, nil, err
 			}
 			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
+			linked.markCommit(value)
 			if cutAt > 0 { // so that clamp leaves it alone, also if this clock is behind
 				value.CommitTimestamp = max(value.CommitTimestamp, cutAt+1)
 			}
