@@ -40,6 +40,9 @@ var ErrNoSpace = storage.ErrNoSpace
 // are a *record.InvalidRecordsError.
 func (p *Partition) Append(records []byte, request AppendRequest) (Appended, error) {
 	appended, summary, err := p.validateAndAppend(records, request)
+	if err != nil {
+		p.noteRejected(records, err)
+	}
 	p.countAppend(summary, len(records), err)
 	return appended, err
 }
@@ -88,6 +91,9 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 			len(batch), p.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
 	if err := p.checkOrderAtPromotion(state, batch, now); err != nil {
+		return Appended{}, summary, err
+	}
+	if err := p.checkOrder(batch); err != nil {
 		return Appended{}, summary, err
 	}
 	breakage.Stall() // the leadership may end here

@@ -229,6 +229,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.log.SetShownStart(next.hiddenEnd())
 	p.flushByPlaces(spec)
 	p.beginLeadership(previous, next, spec)
+	p.noteElection(previous, next)
 	p.state.Store(next)
 	p.noteLeader(previous, next)
 	p.noteRepaired(previous, next)

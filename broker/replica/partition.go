@@ -39,6 +39,7 @@ type Partition struct {
 	subscribers subscribers
 	cleaned     cleanedReplicas
 	throttled   throttled
+	first       firstBatches
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
 	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes

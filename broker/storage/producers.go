@@ -34,5 +34,6 @@ func (l *Log) Producers() []ProducerInfo {
 func (l *Log) HasProducer(id int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.producers[id] != nil
+	p := l.producers.producers[id]
+	return p != nil && !l.producers.expired(p, l.NowMs())
 }
