@@ -14,7 +14,7 @@ import (
 type Lineage interface {
 	// LeaderEpochs returns the current epoch of each partition that has one.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
-	// LogEpochs returns the newest epoch in each log, given the leaders' epochs. It is lower in a linked topic.
+	// LogEpochs returns the newest epoch in each log, given the leaders' epochs. It is lower in a copy.
 	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
 	// EpochEnds returns where an epoch ends in some partitions. It omits those whose leaders do not know.
 	EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error)

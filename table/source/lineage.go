@@ -3,7 +3,9 @@ package source
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,8 +20,7 @@ import (
 
 var _ export.Lineage = (*Brokers)(nil)
 
-// LeaderEpochs implements export.Lineage. An attached topic has none: its records never diverge, and the epochs of a
-// read replica are unrelated to those of its source and of other replicas.
+// LeaderEpochs implements export.Lineage.
 func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
 	err = persist(ctx, func() error {
 		request := kmsg.NewPtrMetadataRequest()
@@ -37,7 +38,7 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 		_, b.attached = brokerinfo.SourceIn(&topic)
 		b.linked = brokerinfo.LinkIn(&topic) != ""
 		for _, p := range topic.Partitions {
-			if p.LeaderEpoch >= 0 && !b.attached {
+			if p.LeaderEpoch >= 0 {
 				epochs[p.Partition] = p.LeaderEpoch
 			}
 		}
@@ -49,51 +50,102 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	return epochs, nil
 }
 
-// LogEpochs implements export.Lineage. A linked log has only the epochs of its source.
+// LogEpochs implements export.Lineage. A linked or attached log has only the epochs of its source.
 func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error) {
-	if !b.linked {
+	if !b.linked && !b.attached {
 		return leaders, nil
 	}
 	epochs := map[int32]int32{}
 	err := persist(ctx, func() error {
-		ends, err := kadm.NewClient(b.Client).ListEndOffsets(ctx, b.Topic)
-		for partition := range leaders {
-			switch end, found := ends[b.Topic][partition]; {
-			case !found || end.Err != nil:
-				return fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
-			case end.LeaderEpoch >= 0:
-				epochs[partition] = end.LeaderEpoch
+		ends, err := b.logEnds(ctx, leaders)
+		for partition, end := range ends {
+			if end.Epoch >= 0 {
+				epochs[partition] = end.Epoch
 			}
 		}
-		return nil
+		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("get the leader epochs of the copied records: %w", err)
+		return nil, fmt.Errorf("get the leader epochs of the source's records: %w", err)
 	}
 	return epochs, nil
 }
 
-// EpochEnds implements export.Lineage.
-func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	if len(epochs) == 0 || b.attached {
-		return nil, nil
-	}
-	ends := map[int32]export.EpochEnd{}
-	err := persist(ctx, func() error {
-		request := kadm.OffsetForLeaderEpochRequest{b.Topic: epochs}
-		responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, request)
-		for partition := range epochs {
-			switch end, found := responses[b.Topic][partition]; {
-			case !found || end.Err != nil:
-				return fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
-			case end.EndOffset >= 0:
-				ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.EndOffset}
+var errEpochsUnread = errors.New("the read replica has not read the source's leader epochs yet")
+
+// logEnds returns the newest epoch and the end offset of the partitions that are the keys of a map.
+func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[int32]export.EpochEnd, error) {
+	admin, ends := kadm.NewClient(b.Client), map[int32]export.EpochEnd{}
+	var starts kadm.ListedOffsets
+	listed, err := admin.ListEndOffsets(ctx, b.Topic)
+	for partition := range partitions {
+		end, found := listed[b.Topic][partition]
+		if !found || end.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
+		}
+		if b.attached && end.LeaderEpoch < 0 && end.Offset > 0 { // only an empty log may lack epochs
+			if starts == nil {
+				starts, err = admin.ListStartOffsets(ctx, b.Topic)
+			}
+			if start := starts[b.Topic][partition]; start.Err != nil || start.Offset < end.Offset {
+				return nil, fmt.Errorf("partition %d: %w", partition, cmp.Or(start.Err, err, errEpochsUnread))
 			}
 		}
-		return nil
+		ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.Offset}
+	}
+	return ends, nil
+}
+
+// EpochEnds implements export.Lineage.
+func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (ends map[int32]export.EpochEnd, err error) {
+	if len(epochs) == 0 {
+		return nil, nil
+	}
+	ask := b.epochEnds
+	if b.attached {
+		ask = b.sourceEpochEnds
+	}
+	err = persist(ctx, func() (err error) {
+		ends, err = ask(ctx, epochs)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("get the end offsets of leader epochs: %w", err)
+	}
+	return ends, nil
+}
+
+func (b *Brokers) epochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
+	ends, request := map[int32]export.EpochEnd{}, kadm.OffsetForLeaderEpochRequest{b.Topic: epochs}
+	responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, request)
+	for partition := range epochs {
+		switch end, found := responses[b.Topic][partition]; {
+		case !found || end.Err != nil:
+			return nil, fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
+		case end.EndOffset >= 0:
+			ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.EndOffset}
+		}
+	}
+	return ends, nil
+}
+
+// sourceEpochEnds is epochEnds for an attached topic, where only a newer epoch ends an epoch. The end of the log does
+// not: this replica may be behind the one that the table was exported from.
+func (b *Brokers) sourceEpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
+	logs, err := b.logEnds(ctx, epochs)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := b.epochEnds(ctx, epochs)
+	if err != nil {
+		return nil, err
+	}
+	for partition, epoch := range epochs {
+		if log := logs[partition]; epoch >= log.Epoch {
+			ends[partition] = export.EpochEnd{Epoch: epoch, Offset: math.MaxInt64}
+		} else if ends[partition].Offset >= log.Offset { // the manifest has changed between the requests
+			return nil, fmt.Errorf("partition %d: %w", partition, errEpochsUnread)
+		}
 	}
 	return ends, nil
 }
