@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 func TestTablesLoseErasedRowsThatTheTopicNoLongerHas(t *testing.T) {
@@ -74,4 +75,17 @@ func TestTablesReportErasedKeysThatCannotBeDecoded(t *testing.T) {
 			return strings.Contains(body, want)
 		})
 	})
+}
+
+func TestErasureReachesTheTableOfATopicThatComesBackUnderAnotherName(t *testing.T) {
+	whileErasing(t, map[string]string{"firn.export.table": "web.t", "firn.export.interval.ms": "2000"}, func(e *erasing) {
+		e.awaitRows("web.t", 400)
+		e.holdUp(1, objectstore.KeyContains("/erasing/"), 5*time.Second)
+		e.order()
+		e.deleteTopic("t")
+		e.expectBlocked("can still be brought back")
+		e.undoTopic("t", `{"as":"other"}`)
+		expectEqual(t, "erased rows", e.expectErased().TableRows, int64(len(e.doomed)))
+		e.awaitRows("web.t", len(e.kept))
+	}, "firn.tier.upload.deadline.ms=10000")
 }

@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const levelFeature = "firn.version"
-
 func (u *user) awaitLevel(want int16) {
 	u.t.Helper()
 	u.await("the cluster is at its feature level", func(ctx context.Context) bool {
@@ -25,16 +23,6 @@ func (u *user) awaitLevel(want int16) {
 				return f.Name == levelFeature && f.MaxVersionLevel == want
 			})
 	})
-}
-
-// raiseLevel reports whether the cluster accepts a level.
-func (u *user) raiseLevel(ctx context.Context, level int16) bool {
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: levelFeature, MaxVersionLevel: level, UpgradeType: 1},
-	}
-	response, err := request.RequestWith(ctx, u.client)
-	return err == nil && response.ErrorCode == 0
 }
 
 // This release founds a cluster together with a node of the release before. The founder goes back, too. Once the level

@@ -22,8 +22,6 @@ const (
 
 	loadPartitions = 3
 	loadGroup      = "meanwhile"
-	// patience is for what takes a second or two on a quiet machine.
-	patience = 2 * time.Minute
 )
 
 type place struct {
@@ -188,17 +186,4 @@ func (l *load) end() {
 		return reached(seen, rounds)
 	})
 	l.t.Logf("%d records in each partition", rounds)
-}
-
-func (u *user) await(what string, holds func(context.Context) bool) {
-	u.t.Helper()
-	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
-	defer cancel()
-	for !holds(ctx) {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			u.t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
 )
@@ -29,6 +30,11 @@ const (
 	// ofThree were the nodes of a cluster, which were all killed. Each has a folder named after its id.
 	ofThree = "cluster"
 )
+
+const levelFeature = "firn.version"
+
+// patience is for what takes a second or two on a quiet machine.
+const patience = 2 * time.Minute
 
 func archiveOf(commit, end string) string {
 	return filepath.Join("testdata", commit+"-"+end+".tar.gz")
@@ -188,6 +194,29 @@ func (u *user) send(topic, value string) {
 	if err := u.client.ProduceSync(u.t.Context(), record).FirstErr(); err != nil {
 		u.t.Fatal(err)
 	}
+}
+
+func (u *user) await(what string, holds func(context.Context) bool) {
+	u.t.Helper()
+	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	defer cancel()
+	for !holds(ctx) {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			u.t.Fatalf("not within %v: %s", patience, what)
+		}
+	}
+}
+
+// raiseLevel reports whether the cluster accepts a level.
+func (u *user) raiseLevel(ctx context.Context, level int16) bool {
+	request := kmsg.NewPtrUpdateFeaturesRequest()
+	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: levelFeature, MaxVersionLevel: level, UpgradeType: 1},
+	}
+	response, err := request.RequestWith(ctx, u.client)
+	return err == nil && response.ErrorCode == 0
 }
 
 // expectState looks at what is not in the topics: committed offsets, settings.
