@@ -24,7 +24,7 @@ func (c *cluster) recover(id int, options firn.RecoverOptions) (*firn.RecoverRep
 	return firn.Recover(c.context(), c.config(m), firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		FS:     m.disks.Files, PebbleFS: m.disks.Metadata(),
-		Network: c.network.Host(host(id)), Bucket: asOpened(c.bucket),
+		Network: c.network.Host(host(id)), Bucket: asOpened(c.bucket), Features: m.features,
 	}, options)
 }
 

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -134,5 +136,35 @@ func TestAQuorumRecoveryKeepsWhatCheckpointsKnowOfDeletedTopics(t *testing.T) {
 		}, func(c *cluster, _ *[]*kgo.Record) {
 			c.rejectsUndo(view.PathUndoTopic+"/t", "", http.StatusNotFound, "undo list")
 		})
+	})
+}
+
+func TestAQuorumRecoveryKeepsAFeatureLevelThatOnlyACheckpointHas(t *testing.T) {
+	settings := []string{"firn.tier.checkpoint.interval.ms=2000", "firn.tier.gc.grace.ms=600000", "firn.tier.roll.ms=2000"}
+	inCluster(t, 1, 0, settings, func(c *cluster) {
+		c.voters, c.brokers = []int{1}, []string{address(1)}
+		c.beginAt(command.Level2, 1, 4)
+		c.createOn([]int{1}, "t", tiered(nil))
+		sent := c.batches("t", 0, 0, 100)
+		c.sleep(10 * time.Second)
+		c.stop(4)
+		c.raiseLevel(command.Level6)
+		must(t, c.deleteBelow(50))
+		c.sleep(10 * time.Second)
+		c.crash(loseAllUnsynced, 1)
+		c.wipe(1)
+		c.voters, c.brokers = []int{4}, []string{address(4)}
+		options, features := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}, c.member(4).features
+		c.member(4).features = levelOneRelease()
+		if _, err := c.recover(4, options); err == nil || !strings.Contains(err.Error(), "newer release") {
+			t.Fatalf("a recovery with an older release: %v", err)
+		}
+		c.member(4).features = features
+		try(c.recover(4, options)).orFail(t)
+		c.begin(4)
+		c.expectLevel(command.Level6)
+		expectEqual(t, "log start offset", c.offsetAt("t", 0, earliest), 50)
+		try(c.undoRecords()).orFail(t)
+		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }

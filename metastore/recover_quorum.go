@@ -183,6 +183,13 @@ func (r *Recovery) change(make func(t *transition) error) error {
 	return nil
 }
 
+// RaiseLevel continues at a feature level that only the lost nodes had reached.
+func (r *Recovery) RaiseLevel(level int16) error {
+	return r.change(func(t *transition) error {
+		return t.setFeatureLevel(command.SetFeatureLevel{Name: command.Feature, Level: level})
+	})
+}
+
 // Items is a partition's tier state with the top level of its manifest. The state is nil if tiering has not begun.
 func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
 	partition, found := r.image.PartitionByID(tp)

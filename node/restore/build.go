@@ -118,6 +118,11 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		if _, exists := img.TopicByID(topic.ID); exists {
 			return fmt.Errorf("topic %s already exists on this node under another name", topic.Name)
 		}
+		// This node may have added, rewritten or erased records since, which the old checkpoint does not know.
+		if deleted, exists := img.Deleted(topic.ID); exists {
+			return fmt.Errorf("topic %s was already restored to this node and then deleted: start the node and bring it "+
+				"back with `firn undo topic %s`", topic.Name, deleted.Topic.Name)
+		}
 	}
 	return nil
 }
@@ -156,7 +161,8 @@ func (r *restoration) claim(ctx context.Context) error {
 	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
 }
 
-// restoreSettings restores what belongs to no topic. Added to another cluster, only producer ids matter.
+// restoreSettings restores what belongs to no topic. Another cluster gets only producer ids, and the settings of
+// share groups whose state comes back.
 func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	commands := []command.Command{command.SetNextProducerID{AtLeast: r.plan.NextProducerID}}
 	if !r.existing {
@@ -172,6 +178,8 @@ func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 		for _, group := range r.plan.Groups {
 			commands = append(commands, alterations(command.ResourceGroup, group.Name, group.Configs)...)
 		}
+	} else {
+		commands = append(commands, shareSettings(b.Meta.Image(), r.plan.Groups)...)
 	}
 	for _, cmd := range commands {
 		if _, err := b.Meta.Propose(ctx, cmd); err != nil {
@@ -181,22 +189,46 @@ func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	return nil
 }
 
+// shareSettings adds the settings of restored share groups that a cluster has not set itself. Without them, a group
+// would continue with aborted records, and without its dead letters.
+func shareSettings(target *image.Image, groups []checkpoint.Group) (commands []command.Command) {
+	for _, group := range groups {
+		if len(group.Shares) == 0 || target.FeatureLevel(command.Feature) < command.Level7 {
+			continue
+		}
+		missing := maps.Clone(group.Configs)
+		for name := range target.GroupConfig(group.Name) {
+			delete(missing, name)
+		}
+		commands = append(commands, alterations(command.ResourceGroup, group.Name, missing)...)
+	}
+	return commands
+}
+
 // levels returns the feature level of the old cluster, and the highest one that this program offers.
 func (r *restoration) levels() (level, known int16) {
-	for _, feature := range r.files.Features {
+	return levelOf(r.plan.Checkpoint.FeatureLevel, r.plan.Topics), knownLevel(r.files.Features)
+}
+
+func knownLevel(features []command.FeatureRange) int16 {
+	for _, feature := range features {
 		if feature.Name == command.Feature {
-			known = feature.Max
+			return feature.Max
 		}
 	}
-	level = r.plan.Checkpoint.FeatureLevel
-	for i := range r.plan.Topics {
-		for j := range r.plan.Topics[i].Partitions {
-			if command.HasPacked(r.plan.Topics[i].Partitions[j].Items) { // the level was raised after the checkpoint
-				level = max(level, command.Level3)
+	return 0
+}
+
+// levelOf returns the feature level of a checkpoint, or a higher one if later uploads show that it was raised.
+func levelOf(checkpointed int16, topics []plan.Topic) int16 {
+	for i := range topics {
+		for j := range topics[i].Partitions {
+			if command.HasPacked(topics[i].Partitions[j].Items) {
+				return max(checkpointed, command.Level3)
 			}
 		}
 	}
-	return level, known
+	return checkpointed
 }
 
 // checkLevel rejects a restore that would show deleted records again, or that could not store packed objects.

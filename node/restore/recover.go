@@ -260,6 +260,9 @@ func (r *RecoverReport) findHistory(
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}
+	if err := recoverLevel(left, found, knownLevel(node.BaseOptions(cfg, deps).Features)); err != nil {
+		return nil, err
+	}
 	topics := found.Known
 	for i := range topics {
 		for j := range topics[i].Partitions {
@@ -269,6 +272,19 @@ func (r *RecoverReport) findHistory(
 		}
 	}
 	return found, recoverDeleted(left, found)
+}
+
+// recoverLevel comes before all that is taken from the bucket. At a lower level, hidden records would be visible again.
+func recoverLevel(left *metastore.Recovery, found *plan.Continued, known int16) error {
+	switch level := levelOf(found.FeatureLevel, slices.Concat(found.Known, found.Added)); {
+	case level <= left.Image().FeatureLevel(command.Feature):
+		return nil
+	case level > known:
+		return fmt.Errorf("the cluster has reached feature level %d, but this release offers only level %d: recover it "+
+			"with a newer release", level, known)
+	default:
+		return left.RaiseLevel(level)
+	}
 }
 
 func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic, partition int32) error {

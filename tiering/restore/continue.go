@@ -19,7 +19,8 @@ type Continued struct {
 	// longer has.
 	Deleted []DeletedTopic
 	Dropped []kafka.TopicID
-	// Erasures, Links and NextProducerID are those of a checkpoint that is newer than the metadata.
+	// The fields below are those of a checkpoint that is newer than the metadata.
+	FeatureLevel   int16
 	Erasures       []*image.Erasure
 	Links          checkpoint.Links
 	NextProducerID int64
@@ -39,6 +40,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
 		result.Erasures, result.Links, result.NextProducerID = read.Erasures, read.Links, read.Root.NextProducerID
+		result.FeatureLevel = read.Root.FeatureLevel
 		for i := range read.Deleted {
 			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
 		}

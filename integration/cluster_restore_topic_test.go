@@ -1,0 +1,68 @@
+//go:build integration
+
+package integration
+
+import (
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn"
+)
+
+// intoAnotherNode runs a scenario in which node 4 has topic t and is lost. It is then a new cluster, which runs.
+func intoAnotherNode(t *testing.T, before func(c *cluster), after func(c *cluster, restore firn.RestoreOptions)) {
+	inCluster(t, 1, 0, []string{"firn.tier.roll.ms=2000", "firn.tier.checkpoint.interval.ms=2000"}, func(c *cluster) {
+		c.voters, c.brokers = []int{4}, []string{address(4)}
+		c.begin(4)
+		c.createOn([]int{4}, "t", tiered(nil))
+		before(c)
+		c.sleep(20 * time.Second)
+		lost := c.clusterID()
+		c.crash(loseAllUnsynced, 4)
+		c.wipe(4)
+		c.begin(4)
+		after(c, firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}})
+	})
+}
+
+func (c *cluster) addToNode(options firn.RestoreOptions) {
+	c.t.Helper()
+	c.stop(4)
+	c.restore(4, options)
+	c.begin(4)
+}
+
+func TestARestoreDoesNotReplaceADeletedTopicThatCanBeBroughtBack(t *testing.T) {
+	intoAnotherNode(t, func(c *cluster) { c.batches("t", 0, 0, 20) }, func(c *cluster, options firn.RestoreOptions) {
+		c.addToNode(options)
+		c.batches("t", 0, 20, 20)
+		c.deleteTopic("t")
+		c.sleep(5 * time.Second)
+		c.stop(4)
+		c.refusesRestore(4, options, "firn undo topic t")
+		c.begin(4)
+		c.undoTopic("t", "")
+		expectEqual(t, "records", len(c.read("t", 0, 0)), 40)
+	})
+}
+
+func TestAShareGroupOfARestoredTopicKeepsItsIsolationLevel(t *testing.T) {
+	intoAnotherNode(t, func(c *cluster) {
+		c.configureWorkers("share.isolation.level", "read_committed", "share.delivery.count.limit", "3")
+		c.batches("t", 0, 0, 1)
+		w := c.startWorkers(1, acceptRecord)
+		w.await(w.confirmed, 1)
+		w.stop()
+		c.transactInT("aborted", "committed")
+	}, func(c *cluster, options firn.RestoreOptions) {
+		c.configureWorkers("share.delivery.count.limit", "7")
+		c.addToNode(options)
+		w := c.startWorkers(1, acceptRecord)
+		w.await(w.confirmed, 1)
+		w.stop()
+		if _, found := w.seen["committed"]; !found || len(w.seen) > 1 {
+			t.Errorf("the group got %v", w.seen)
+		}
+		expectEqual(t, "the node's own setting", c.inspect(4).Image().GroupConfig("workers")["share.delivery.count.limit"], "7")
+	})
+}
