@@ -44,6 +44,7 @@ func rarePaths() []rarePath {
 		{name: replicaServed},
 		{name: replicaCrashed},
 		{name: linkPromotedInStorm},
+		{name: linkWaitedForLag},
 		{name: linkMissedRecords},
 		{name: linkCopiedAgain},
 		{name: erasedInStorm},

@@ -23,6 +23,7 @@ const (
 	linkName = "old"
 
 	linkPromotedInStorm = "a link was promoted during the storm"
+	linkWaitedForLag    = "a promotion was rejected because the copy was behind"
 	linkMissedRecords   = "a forced promotion missed records"
 	linkCopiedAgain     = "a linked topic was copied again"
 )
@@ -133,6 +134,9 @@ func (m *migration) run(a *actor) {
 		time.AfterFunc(upTo(a.random, 5*time.Second), heal)
 	}
 	if exists && !m.standby {
+		if a.random.IntN(2) == 0 {
+			m.promoteWhilePaused(a)
+		}
 		m.promote(a)
 	}
 	heal()
@@ -189,9 +193,7 @@ func (m *migration) meddle(a *actor) {
 	m.tune(a)
 	switch a.random.IntN(10) {
 	case 0:
-		_ = m.operate(a, "pause", func(ctx context.Context, c link.Client) (any, error) {
-			return c.Pause(ctx, link.Change{Link: linkName})
-		})
+		_ = m.pause(a) // any node may be down
 	case 1, 2:
 		if !slices.ContainsFunc(m.originals(), func(p *partition) bool { return p.number > 0 }) {
 			m.addPartition(a)
@@ -243,12 +245,37 @@ func (m *migration) repair(a *actor) {
 	}
 }
 
+func (m *migration) pause(a *actor) error {
+	return m.operate(a, "pause", func(ctx context.Context, c link.Client) (any, error) {
+		return c.Pause(ctx, link.Change{Link: linkName})
+	})
+}
+
+func (m *migration) tryPromotion(a *actor, longest time.Duration) error {
+	change := link.Change{Link: linkName, Now: m.forced, Timeout: between(a.random, time.Second, longest)}
+	return m.operate(a, "promote", func(ctx context.Context, c link.Client) (any, error) { return c.Promote(ctx, change) })
+}
+
+// promoteWhilePaused has the operator forget to resume the link, while one producer sends its last batch. Only the lag
+// then prevents the promotion. A network cut rarely does that, since it also stops the copy of the groups' offsets.
+func (m *migration) promoteWhilePaused(a *actor) {
+	time.Sleep(upTo(a.random, 3*time.Second)) // for the marker of the last transaction
+	if m.pause(a) != nil {
+		return
+	}
+	client, i := a.rawClient(atSource), a.random.IntN(len(m.producers))
+	defer client.Close()
+	_ = m.producers[i].send(a, client, m.originals()[i], m.lossy) // it is retried in the cluster
+	if err := m.tryPromotion(a, 3*time.Second); err != nil && strings.Contains(err.Error(), "records behind") {
+		a.reach(linkWaitedForLag, 1)
+	}
+}
+
 func (m *migration) promote(a *actor) {
 	a.insist("the link is promoted", func(context.Context) (err error) {
 		if !m.promoted() {
 			m.repair(a)
-			change := link.Change{Link: linkName, Now: m.forced, Timeout: between(a.random, time.Second, 20*time.Second)}
-			err = m.operate(a, "promote", func(ctx context.Context, c link.Client) (any, error) { return c.Promote(ctx, change) })
+			err = m.tryPromotion(a, 20*time.Second)
 		}
 		if m.promoted() {
 			return nil
