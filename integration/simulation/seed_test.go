@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
-
-	"github.com/firnlog/firn/internal/breakage"
 )
 
 var (
@@ -31,15 +29,6 @@ func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
 	if !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
-	}
-	if breakage.NoLastUpload {
-		p.with = append(p.with, "undo-topics")
-	}
-	if breakage.ExpireEarly { // it needs parts that are not drawn by chance
-		p.with = append(p.with, "undo-records", "delete-records")
-	}
-	if breakage.PackForgetsAborted {
-		p.with = append(p.with, "packed-objects", "transactions")
 	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)

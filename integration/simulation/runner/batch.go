@@ -52,7 +52,10 @@ func (b batch) each(do func(seed uint64) (outcome, error), note func(outcome) bo
 }
 
 func (b batch) job(seed uint64) job {
-	return job{seed: seed, without: b.without, breakage: b.breakage, trace: b.trace, log: b.log}
+	j := job{seed: seed, with: b.with, without: b.without, breakage: b.breakage, trace: b.trace, log: b.log}
+	needed := breakageParts()[b.breakage]
+	j.with, j.without = addParts(j.with, needed.with, b.without), addParts(j.without, needed.without, b.with)
+	return j
 }
 
 // summary is what a batch has found.
@@ -138,7 +141,7 @@ func (b batch) reportFailure(j job, found outcome) {
 // command is what runs a job again.
 func (b batch) command(j job) string {
 	command := fmt.Sprintf("make simulate FIRST=%d SEEDS=1", j.seed)
-	for _, variable := range []string{"WITH=" + b.with, "WITHOUT=" + j.without, "BREAK=" + j.breakage} {
+	for _, variable := range []string{"WITH=" + j.with, "WITHOUT=" + j.without, "BREAK=" + j.breakage} {
 		if !strings.HasSuffix(variable, "=") {
 			command += " " + variable
 		}

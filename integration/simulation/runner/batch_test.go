@@ -176,6 +176,30 @@ func TestABreakageCountsAsFoundOnlyIfItCausesTheFailure(t *testing.T) {
 	expect(t, output, "plain is found after 3 seeds: seed 2 fails", "error: none of 5 seeds finds subtle")
 }
 
+func TestABreakageDrawsItsPartsInTheIntactRunToo(t *testing.T) {
+	var jobs []string
+	output := runWith(t, "-jobs 1 -with link-now -without kill -breakages link-promotes-early", func(j job) outcome {
+		if jobs = append(jobs, j.with+" "+j.without); j.breakage != "" {
+			return failsIn("link")
+		}
+		return outcome{}
+	})
+	if want := "link-now,link kill,old-level,link-standby"; !slices.Equal(jobs, []string{want, want}) {
+		t.Errorf("the runs have the parts %q, want %q twice", jobs, want)
+	}
+	expect(t, output, "WITH=link-now,link WITHOUT=kill,old-level,link-standby BREAK=link-promotes-early")
+}
+
+func TestPartsAreListedOnlyForExistingBreakages(t *testing.T) {
+	source, err := os.ReadFile("../../../internal/breakage/enabled.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rule := range breakageParts() {
+		expect(t, string(source), fmt.Sprintf("chosen == %q", rule))
+	}
+}
+
 func TestAProcessThatEndsWithoutAReportIsClassified(t *testing.T) {
 	for output, want := range map[string]simulation.Failure{
 		"--- FAIL\npanic: deadlock: all blocked [recovered, repanicked]\n": {Check: deadlocked, Message: "panic: deadlock: all blocked"},

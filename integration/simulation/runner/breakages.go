@@ -3,7 +3,42 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 )
+
+// neededParts are the parts that reach a breakage, and those that hide it, separated by commas.
+type neededParts struct{ with, without string }
+
+// breakageParts has a row for each breakage of a feature that only some seeds draw.
+func breakageParts() map[string]neededParts {
+	return map[string]neededParts{
+		"share-early-response":    {"share-group", "old-level"},
+		"share-no-fence":          {"unaware-leader", "old-level"},
+		"expire-early":            {"undo-records,delete-records", ""},
+		"attach-only-appends":     {"read-replica", "old-level"},
+		"attach-shows-hidden":     {"read-replica,undo-records,delete-records", "old-level"},
+		"no-last-upload":          {"undo-topics", ""},
+		"pack-forgets-aborted":    {"packed-objects,transactions", ""},
+		"erase-keeps-local":       {"erasure", "old-level"},
+		"erase-whole-batch":       {"erasure", "old-level"},
+		"registry-stale-decision": {"schemas", "old-level"},
+		"registry-no-id-gap":      {"schemas-restored", "old-level"},
+		"link-promotes-early":     {"link", "old-level,link-now,link-standby"},
+		"link-drops-aborts":       {"link", "old-level"},
+	}
+}
+
+// addParts adds parts to a list, except those in another list.
+func addParts(list, parts, except string) string {
+	named := strings.Split(list+","+except, ",")
+	for part := range strings.SplitSeq(parts, ",") {
+		if part != "" && !slices.Contains(named, part) {
+			list += "," + part
+		}
+	}
+	return strings.TrimPrefix(list, ",")
+}
 
 // findBreakages breaks each rule in turn, and runs the batch until a seed notices.
 func (b batch) findBreakages(rules []string) error {

@@ -28,9 +28,9 @@ const (
 
 // job is one run of a seed.
 type job struct {
-	seed              uint64
-	without, breakage string
-	trace, log        string // files, or empty
+	seed                    uint64
+	with, without, breakage string
+	trace, log              string // files, or empty
 }
 
 // outcome is what a job has found.
@@ -58,7 +58,7 @@ func (o options) execute(j job) (outcome, error) {
 	defer func() { _ = os.RemoveAll(scratch) }()
 	result, profile := filepath.Join(scratch, "result"), filepath.Join(scratch, "profile")
 	arguments := []string{
-		"-test.run=^TestSeed$", fmt.Sprint("-test.timeout=", o.timeout), fmt.Sprint("-seed=", j.seed), "-with=" + o.with,
+		"-test.run=^TestSeed$", fmt.Sprint("-test.timeout=", o.timeout), fmt.Sprint("-seed=", j.seed), "-with=" + j.with,
 		"-without=" + j.without, "-trace=" + j.trace, "-log=" + j.log, "-result=" + result,
 		fmt.Sprint("-overlay=", o.overlay),
 		"-test.paniconexit0", // otherwise a run that os.Exit(0) cuts short would pass
