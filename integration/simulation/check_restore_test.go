@@ -228,7 +228,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 				a.failf("topic %s had the settings %v, and comes back as %+v", name, b.configs[name], topic)
 			}
 		}
-		a.expectRestoredOffsets(b, report, ends)
+		a.expectRestoredOffsets(b, report, img, ends)
 	}
 	a.must("stop the restored node", restored.Stop(context.Background()))
 	a.reach(restoreRewound, len(report.Rewinds))
@@ -284,12 +284,16 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 }
 
 // expectRestoredOffsets checks that each offset is back, moved to the end of its log at most, or as the report says.
+// An offset in a linked topic must stay, since the link copies its records again.
 func (a *actor) expectRestoredOffsets(
-	b *backup, report *firn.RestoreReport, ends map[kafka.TopicPartition]firn.RestoredPartition,
+	b *backup, report *firn.RestoreReport, img *image.Image, ends map[kafka.TopicPartition]firn.RestoredPartition,
 ) {
 	want := map[groupPartition]int64{}
 	for key, offset := range b.offsets {
-		want[key] = min(offset, ends[key.TopicPartition].End)
+		if topic, _ := img.Heading(key.Topic); !topic.Linked() {
+			offset = min(offset, ends[key.TopicPartition].End)
+		}
+		want[key] = offset
 	}
 	for _, moved := range report.Rewinds {
 		key := groupPartition{moved.Group, kafka.TopicPartition{Topic: moved.Topic, Partition: moved.Partition}}
