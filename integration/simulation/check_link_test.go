@@ -112,7 +112,24 @@ func (m *migration) explains(finding view.HealthFinding) bool {
 	}
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
-	return finding.Check == "link_truncated" && m.truncation != nil || finding.Check == "link_gaps" && m.tracked[0].removable > 0
+	return finding.Check == "link_truncated" && m.truncation != nil || finding.Check == "link_gaps" && m.tracked[0].removable > 0 ||
+		finding.Check == "link_source_written" && m.unlisted
+}
+
+// noteUnlisted compares the source's last ends with those that a forced promotion has stored. Health cannot tell the
+// difference from records that were written after the promotion.
+func (m *migration) noteUnlisted() {
+	for _, p := range m.originals() {
+		var known int64
+		if heading, found := m.image().Heading(p.topic.name); found && int(p.number) < len(heading.Link.Cuts) {
+			known = heading.Link.Cuts[p.number].SourceEnd
+		}
+		if m.forced && m.replicaAtSource(p).End > known {
+			m.model.mu.Lock()
+			m.unlisted = true
+			m.model.mu.Unlock()
+		}
+	}
 }
 
 // readOriginal completes the ledger of a partition of the source, and returns its batches.

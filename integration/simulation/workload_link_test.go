@@ -52,6 +52,7 @@ type migration struct {
 	truncation *excuse
 	pausedAt   time.Time // a topic was last seen to be paused
 	sealedAt   time.Time // the copy was last seen to run
+	unlisted   bool      // the source has offsets that a forced promotion did not know of
 }
 
 // clusterLink is the workload. check_link_test.go has its checks.
@@ -308,5 +309,6 @@ func (m *migration) continueHere(a *actor) {
 	m.late.move(a, m)
 	<-m.earlyMoved
 	time.Sleep(upTo(a.random, 8*time.Second))
+	m.noteUnlisted()
 	m.stopSource()
 }
