@@ -43,6 +43,7 @@ func rarePaths() []rarePath {
 		{name: "small objects were merged", logs: "merged small remote segments"},
 		{name: replicaServed},
 		{name: replicaCrashed},
+		{name: streamsTaskMoved},
 		{name: linkPromotedInStorm},
 		{name: linkWaitedForLag},
 		{name: linkMissedRecords},

@@ -18,6 +18,7 @@ func workloads() []part {
 		{name: "classic-group", chance: 0.25, begin: classicGroup},
 		{name: "consumer-group", chance: 0.25, begin: consumerGroup},
 		{name: "share-group", chance: 0.35, begin: shareGroup},
+		{name: "streams-group", chance: 0.2, begin: streamsGroup},
 		{name: "alter-topics", chance: 0.6, begin: alterTopics},
 		{name: "delete-records", chance: 0.25, begin: deleteRecords},
 		{name: "undo-records", chance: 0.5, needs: []string{"tiered-storage"}, begin: undoRecords},
