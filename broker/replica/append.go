@@ -90,9 +90,6 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 		return Appended{}, summary, fmt.Errorf("a batch of %d bytes for %s exceeds segment.bytes=%d: %w",
 			len(batch), p.topicPartition, cfg.SegmentBytes, kafka.RecordListTooLarge)
 	}
-	if err := p.checkOrderAtPromotion(state, batch, now); err != nil {
-		return Appended{}, summary, err
-	}
 	if err := p.checkOrder(batch); err != nil {
 		return Appended{}, summary, err
 	}

@@ -40,23 +40,6 @@ func (p *Partition) errLinked(state *leadership, code kafka.Errno) error {
 	return image.LinkedError(image.Heading{Name: p.topicPartition.Topic, Link: state.link}, code)
 }
 
-// promotionRetryMs is the time after a promotion in which producers retry the batches that were rejected before it.
-const promotionRetryMs = 60_000
-
-// checkOrderAtPromotion rejects a batch that would overtake one that was rejected just before the promotion: the log
-// accepts any sequence from a producer that it does not know. A producer of the source may start at any sequence.
-func (p *Partition) checkOrderAtPromotion(state *leadership, batch record.Batch, now int64) error {
-	if state.link == nil || now-state.link.PromotedAt > promotionRetryMs || batch.BaseSequence() <= 0 {
-		return nil
-	}
-	id := batch.ProducerID()
-	if p.log.HasProducer(id) || image.ProducerIDRange(id) != image.ProducerIDRange(p.manager.newest().NextProducerID) {
-		return nil
-	}
-	return fmt.Errorf("%s was just promoted, and producer %d must retry its earlier batches first: %w", p.topicPartition,
-		id, kafka.NotEnoughReplicas)
-}
-
 // applyLink acts on a new leadership of a partition that has or had a link.
 func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
