@@ -101,7 +101,7 @@ func (j *judge) linkOmissions(link *view.Link, status string) {
 	for _, event := range link.Events {
 		switch {
 		case j.Now.Sub(time.UnixMilli(event.At)) > day:
-		case event.Kind == view.LinkGap:
+		case event.Kind == view.LinkGap, event.Kind == view.LinkCompacted:
 			j.addTopic(gaps, event.Topic, "")
 		case event.Kind == view.LinkTruncated:
 			j.addTopic(truncated, event.Topic, "")
@@ -112,7 +112,7 @@ func (j *judge) linkOmissions(link *view.Link, status string) {
 		status+" shows each reason.")
 	j.find("link_gaps", view.Warning, gaps,
 		"The source deleted records of "+gaps.topics.text("topic")+" before link "+link.Name+" had copied them.",
-		status+" shows the offsets. Raise the retention at the source.")
+		status+" shows the offsets. Raise `retention.ms` or `delete.retention.ms` at the source.")
 	j.find("link_truncated", view.Warning, truncated,
 		"The source lost records of "+truncated.topics.text("topic")+", so link "+link.Name+" truncated the {copy|copies}.",
 		status+" shows the offsets. Look for an unclean leader election at the source.")
@@ -135,7 +135,8 @@ func (j *judge) linkClients(link *view.Link) {
 	j.find("link_source_written", view.Warning, growing,
 		growing.topics.text("topic")+" {has|have} grown by "+counted(int(growing.amount), "record")+
 			" at the source of link "+link.Name+" since the promotion.",
-		"This cluster does not get such records. Move the remaining producers.")
+		"This cluster does not get such records. Move the remaining producers. After `promote --now`, the count may "+
+			"include records from before the promotion.")
 	j.find("link_groups_on_both", view.Warning, both,
 		both.groups.text("group")+" {is|are} active both here and at the source of link "+link.Name+".",
 		"Records are processed twice. Stop the consumers at the source.")

@@ -26,6 +26,7 @@ const (
 const (
 	LinkGap         = "gap"
 	LinkTruncated   = "truncated"
+	LinkCompacted   = "compacted"
 	LinkCopiedAgain = "copied_again"
 )
 
@@ -135,7 +136,8 @@ type LinkTransaction struct {
 // LinkEvent is a range of offsets in which a copy could not follow its source.
 type LinkEvent struct {
 	// `gap`: the source deleted the records before they were copied. `truncated`: the source lost them, so the copy
-	// dropped them too. `copied_again`: the whole topic was copied again, and the partition is -1.
+	// dropped them too. `compacted`: the source may have removed tombstones before they were copied. `copied_again`: the
+	// whole topic was copied again, and the partition is -1.
 	Kind        string `json:"kind"`
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`

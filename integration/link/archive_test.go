@@ -1,6 +1,8 @@
 package link
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -45,5 +48,32 @@ func TestAReadReplicaServesAnArchiveThroughItsPromotion(t *testing.T) {
 		w.target.Write("t", 0, "own")
 		time.Sleep(10 * time.Second)
 		w.Equal("further records", w.Poll(consumer), "6:own")
+	})
+}
+
+func TestAMergedArchiveContinuesAfterARestore(t *testing.T) {
+	l := layout{target: append(slices.Clone(archiveLayout.target), "firn.tier.merge.bytes=1048576")}
+	runWith(t, l, func(w *world) {
+		w.archiveHistory()
+		const end = 6 + 16
+		for offset := 7; offset <= end; offset++ {
+			w.source.Write("t", 0, strings.Repeat("f", 4000))
+			w.Eventually("uploads", w.target.uploadedEnd, offset)
+		}
+		time.Sleep(10 * time.Minute)
+		p, _ := w.target.Image().Partition(firstOfT)
+		if p.Tier.Segments >= 16 {
+			t.Fatalf("the objects are not merged: %+v", p.Tier)
+		}
+		records, id := w.target.Read("t", readCommitted), w.target.Image().ClusterID
+		w.target.Stop()
+		w.target = w.newCluster("restored", 1, w.target.bucket, l.target...)
+		w.target.Restore(id)
+		w.source.Write("t", 0, "g")
+		w.Must(w.resumeLink(link.Change{}))
+		w.Eventually("offsets", w.target.offsetRange, fmt.Sprint("0-", end+1))
+		w.Equal("committed records", strings.Replace(w.target.Read("t", readCommitted), " 22:g", "", 1), records)
+		w.Equal("aborted records", strings.Contains(records, "bbb"), false)
+		w.awaitCopyEvents("")
 	})
 }

@@ -86,3 +86,20 @@ func TestAPromotionNamesRecordsThatTheSourceDeletedDuringAPause(t *testing.T) {
 			[]string{"t-0 keeps offsets 0 to 1, which the source deleted while the topic was paused"})
 	})
 }
+
+// A response of the largest size would take longer than the timeout of its request.
+func TestASlowNetworkGetsSmallerResponses(t *testing.T) {
+	const count, size, bytesPerSecond = 60, 100_000, 100_000
+	run(t, func(w *world) {
+		w.source.Create("t", 1)
+		w.writeLarge(count, size)
+		w.editFetched(func(p *kmsg.FetchResponseTopicPartition) {
+			time.Sleep(time.Duration(len(p.RecordBatches)) * time.Second / bytesPerSecond)
+			if len(p.RecordBatches) > 10*bytesPerSecond {
+				t.Errorf("a response has %d bytes", len(p.RecordBatches))
+			}
+		})
+		w.link()
+		w.Eventually("offsets", w.target.offsetRange, "0-60")
+	})
+}

@@ -405,6 +405,7 @@ export const LinkGroupHere = "here";
 export const LinkGroupOnBoth = "both";
 export const LinkGap = "gap";
 export const LinkTruncated = "truncated";
+export const LinkCompacted = "compacted";
 export const LinkCopiedAgain = "copied_again";
 export const LinkError = "error";
 export const LinkWarning = "warning";

@@ -133,6 +133,9 @@ func event(e view.LinkEvent) string {
 	switch e.Kind {
 	case view.LinkGap:
 		return fmt.Sprintf("gap: the copy lacks %s, which the source had already deleted (%s)", which, ago(e.At))
+	case view.LinkCompacted:
+		return fmt.Sprintf("compacted: the copy may lack tombstones in %s, which the source compacted first (%s)", which,
+			ago(e.At))
 	case view.LinkTruncated:
 		return fmt.Sprintf("truncated: the copy dropped %s, which the source has lost (%s)", which, ago(e.At))
 	}

@@ -20,6 +20,7 @@ const sides: Record<string, string> = { both: "on both sides", source: "at the s
 const events: Record<string, string> = {
   gap: "Deleted at the source before they were copied",
   truncated: "Lost at the source, and removed here",
+  compacted: "Compacted at the source before they were copied, so tombstones may be missing",
   copied_again: "The copy started over",
 };
 
