@@ -221,7 +221,9 @@ func TestAFollowerDoesNotWaitForATransactionWhoseRecordsAreDeleted(t *testing.T)
 	l.Follow(7)
 	expect("of a former leader", nil, 8)
 	_, err = l.AppendFetched(7, sent(inTransaction(produced(1, 0, 2, 1)), 8, 7))
-	expect("after another record", err, 5)
+	expect("after another record", err, 8)
+	_, err = l.AppendFetched(7, sent(batchOf(2, 1000), 9, 7))
+	expect("while the transaction stays open", err, 8)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

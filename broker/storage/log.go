@@ -202,7 +202,7 @@ func (l *Log) publishStableBound(highWatermark int64) {
 	if !l.leads {
 		deletedBelow = l.logStart.Load()
 	}
-	bound, found := l.producers.firstUnstable(highWatermark, deletedBelow)
+	bound, found := l.producers.firstUnstable(highWatermark, deletedBelow, l.endOffset.Load())
 	if !found {
 		bound = noUnstable
 	}

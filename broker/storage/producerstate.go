@@ -86,6 +86,9 @@ type unstableTransaction struct {
 	// markerOffset is where the transaction ended; −1 while it is open. It stays unstable until the high watermark has
 	// passed the marker.
 	markerOffset int64
+	// ignored is set while a follower has none of its records. resumedAt is the end of the log when that last ceased.
+	ignored   bool
+	resumedAt int64
 }
 
 // producerState is the state of all producers of a log up to an offset.
@@ -228,16 +231,27 @@ func (t unstableTransaction) isOpen() bool { return t.markerOffset < 0 }
 
 // firstUnstable is where the last stable offset ends under a high watermark, which it forgets settled transactions by.
 // It ignores an open transaction whose records are all below deletedBelow.
-func (s *producerState) firstUnstable(highWatermark, deletedBelow int64) (offset int64, found bool) {
+func (s *producerState) firstUnstable(highWatermark, deletedBelow, endOffset int64) (offset int64, found bool) {
 	s.unstable = slices.DeleteFunc(s.unstable, func(t unstableTransaction) bool {
 		return t.markerOffset >= 0 && t.markerOffset < highWatermark
 	})
-	for _, t := range s.unstable {
-		if t.firstOffset >= deletedBelow || !t.isOpen() || s.producers[t.producerID].mayHaveRecordsFrom(deletedBelow) {
-			return t.firstOffset, true
+	offset = noUnstable
+	for i := range s.unstable {
+		t := &s.unstable[i]
+		first := t.firstOffset
+		if first < deletedBelow && t.isOpen() && !s.producers[t.producerID].mayHaveRecordsFrom(deletedBelow) {
+			t.ignored = true
+			continue
 		}
+		if t.ignored {
+			t.ignored, t.resumedAt = false, endOffset
+		}
+		if first < deletedBelow { // the last stable offset may have passed its start, and must not go back
+			first = max(first, t.resumedAt)
+		}
+		offset, found = min(offset, first), true
 	}
-	return 0, false
+	return offset, found
 }
 
 func (p *producer) mayHaveRecordsFrom(offset int64) bool {
