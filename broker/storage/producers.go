@@ -45,7 +45,7 @@ func (l *Log) StableOffsetAt(offset int64) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("read the producer state of %s at offset %d: %w", l.topicPartition, offset, err)
 	}
-	if first, found := state.firstUnstable(offset, l.LogStartOffset()); found {
+	if first, found := state.firstUnstable(offset, l.LogStartOffset(), offset); found {
 		return first, nil
 	}
 	return offset, nil
