@@ -168,6 +168,11 @@ const retriedProducer = 1 << 40
 // sendRetried sends the batch of an idempotent producer that hears no answer and sends it again, perhaps to the next
 // release, and returns its offset.
 func sendRetried(ctx context.Context, broker string) (int64, error) {
+	return sendFirstBatch(ctx, broker, plainTopic, retriedProducer)
+}
+
+// sendFirstBatch sends retriedValue as the first batch of a producer, and returns its offset.
+func sendFirstBatch(ctx context.Context, broker, name string, producerID int64) (int64, error) {
 	// Produce requests of later versions name topics by their ids.
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.MaxVersions(kversion.V3_0_0()))
 	if err != nil {
@@ -175,20 +180,20 @@ func sendRetried(ctx context.Context, broker string) (int64, error) {
 	}
 	defer client.Close()
 	options := record.PlainProducer()
-	options.ProducerID, options.ProducerEpoch, options.BaseSequence = retriedProducer, 0, 0
+	options.ProducerID, options.ProducerEpoch, options.BaseSequence = producerID, 0, 0
 	builder := record.NewBuilder(options)
 	builder.Append(historyBegins.UnixMilli(), nil, []byte(retriedValue))
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks, request.TimeoutMillis = -1, 10_000
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	topic.Topic, partition.Records = plainTopic, builder.Build()
+	topic.Topic, partition.Records = name, builder.Build()
 	topic.Partitions = append(topic.Partitions, partition)
 	request.Topics = append(request.Topics, topic)
-	topics, err := kadm.NewClient(client).ListTopics(ctx, plainTopic)
+	topics, err := kadm.NewClient(client).ListTopics(ctx, name)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := request.RequestWith(ctx, client.Broker(int(topics[plainTopic].Partitions[0].Leader)))
+	answer, err := request.RequestWith(ctx, client.Broker(int(topics[name].Partitions[0].Leader)))
 	if err != nil {
 		return 0, err
 	}
