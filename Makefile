@@ -34,6 +34,10 @@ SCRATCH ?= $(CACHE)/bench
 RELEASE ?= 69aaeac
 # The release whose nodes run in one cluster with those of this tree.
 CLUSTER_RELEASE ?= 49a8531e
+# How long `make soak` injects faults, the time between two of them, and their seed; 0 picks one.
+SOAK_FOR ?= 1h
+SOAK_INTERVAL ?= 1m
+SOAK_SEED ?= 0
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The packages whose tests need no other program, even with the tag integration.
@@ -165,9 +169,14 @@ long-race: ## run the race detector on the slowest packages
 long-fuzz: ## run each fuzz target 2,000 times
 	$(MAKE) fuzz FUZZTIME=2000x
 
+.PHONY: soak
+soak: build versitygw ## run three nodes with all features under a fault every minute, and check for leaks (SOAK_FOR=1h SOAK_INTERVAL=1m)
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 0 -v ./integration/process \
+	  -run ^TestLongSoak -args -soak-for $(SOAK_FOR) -soak-interval $(SOAK_INTERVAL) -soak-seed $(SOAK_SEED)
+
 .PHONY: upgrades
 upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn ## upgrade earlier releases under load, and downgrade again (RELEASE=commit CLUSTER_RELEASE=commit)
-	CGO_ENABLED=0 $(GO) test -tags release -count=1 ./integration/upgrade -args \
+	CGO_ENABLED=0 $(GO) test -tags release -count=1 -timeout 30m ./integration/upgrade -args \
 	  -release $(CACHE)/release/$(RELEASE)/firn -cluster-release $(CACHE)/release/$(CLUSTER_RELEASE)/firn
 
 RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(BIN)/tools/nfpm

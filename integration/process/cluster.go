@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/firnlog/firn/integration/launch"
 )
 
@@ -20,6 +22,7 @@ type Cluster struct {
 	settings [][]string // of each node
 	dirs     []string
 	env      []string
+	login    []kgo.Opt  // see Options.Login
 	proxy    *nodeProxy // nil if the nodes reach each other directly
 }
 
@@ -46,6 +49,14 @@ func serveClusterWith(t testing.TB, count int, env, set []string) *Cluster {
 // serveProxiedCluster starts a cluster whose nodes reach each other through a proxy. Clients reach them directly.
 func serveProxiedCluster(t testing.TB, count int, set ...string) *Cluster {
 	t.Helper()
+	c, quorum := newProxiedCluster(t, count, set)
+	c.serve(quorum)
+	return c
+}
+
+// newProxiedCluster prepares such a cluster, and returns it with the voters for serve.
+func newProxiedCluster(t testing.TB, count int, set []string) (*Cluster, []string) {
+	t.Helper()
 	c := &Cluster{t: t, proxy: newNodeProxy(t)}
 	var fronts []net.Listener
 	for range 2 * count { // first, or they could get the ports that are meant for the nodes
@@ -66,8 +77,7 @@ func serveProxiedCluster(t testing.TB, count int, set ...string) *Cluster {
 			"inter.broker.listener.name=BROKERS",
 		}, set))
 	}
-	c.serve(quorum)
-	return c
+	return c, quorum
 }
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
@@ -103,7 +113,7 @@ func (c *Cluster) Start(i int) {
 }
 
 func (c *Cluster) begin(i int) {
-	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i], Env: c.env})
+	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i], Env: c.env, Login: c.login})
 	if c.proxy != nil {
 		c.proxy.admit(i, c.Nodes[i].running.cmd.Process.Pid)
 	}

@@ -28,6 +28,7 @@ type Node struct {
 	Kafka, HTTP, Dir string
 
 	t       testing.TB
+	login   []kgo.Opt
 	running *running
 	read    chan struct{} // closed when the log is read to its end
 	log     *serverLog
@@ -41,6 +42,8 @@ type Options struct {
 	Set    []string
 	Env    []string
 	Prefix []string // of the command line, for a program that becomes the node
+	// Login has the options with which the node's Client authenticates.
+	Login []kgo.Opt
 }
 
 // Serve starts a node and waits until it is ready. Its ports are picked by the system, unless Set says otherwise.
@@ -55,6 +58,7 @@ func Serve(t testing.TB, options Options) *Node {
 func Begin(t testing.TB, options Options) *Node {
 	t.Helper()
 	n := &Node{t: t, Dir: options.Dir, log: &serverLog{ready: make(chan readyLine, 1), more: make(chan struct{})}}
+	n.login = options.Login
 	if n.Dir == "" {
 		n.Dir = t.TempDir()
 	}
@@ -223,7 +227,8 @@ func (n *Node) AwaitPartitions(what string, holds func(kmsg.MetadataResponseTopi
 // Client is a franz-go client of the node, closed at the end of the test.
 func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(n.Kafka, ",")...)}, options...)...)
+	seeds := []kgo.Opt{kgo.SeedBrokers(strings.Split(n.Kafka, ",")...)}
+	client, err := kgo.NewClient(slices.Concat(seeds, n.login, options)...)
 	if err != nil {
 		n.t.Fatal(err)
 	}

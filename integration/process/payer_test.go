@@ -30,14 +30,15 @@ const (
 type payer struct {
 	t        testing.TB
 	name     string
+	pause    time.Duration // after each record
 	commits  atomic.Int64
 	enough   atomic.Bool
 	done     chan struct{}
 	outcomes []outcome // by number; to be read once done is closed
 }
 
-func startPayer(t testing.TB, name string, options []kgo.Opt) *payer {
-	p := &payer{t: t, name: name, done: make(chan struct{})}
+func startPayer(t testing.TB, name string, pause time.Duration, options []kgo.Opt) *payer {
+	p := &payer{t: t, name: name, pause: pause, done: make(chan struct{})}
 	go p.run(append(slices.Clone(options), kgo.TransactionalID(name), kgo.DefaultProduceTopic(paidTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)))
 	t.Cleanup(func() { <-p.done })
@@ -82,7 +83,7 @@ func (p *payer) pay(client *kgo.Client) error {
 		if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
 			return err
 		}
-		<-time.After(20 * time.Millisecond) // the pauses lie inside, so that faults meet open transactions
+		<-time.After(p.pause) // the pauses lie inside, so that faults meet open transactions
 	}
 	if number%4 == 3 {
 		return client.EndTransaction(ctx, kgo.TryAbort)

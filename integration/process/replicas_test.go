@@ -99,7 +99,7 @@ func startWork(t *testing.T, cluster *Cluster) *work {
 	w.plain = []*loader{load("plain", kgo.NoCompression()), load("packed", kgo.SnappyCompression())}
 	w.compacted = load("compacted", kgo.NoCompression())
 	for i := range paidPartitions { // these names fall into different partitions of the transaction log
-		w.payers = append(w.payers, startPayer(t, fmt.Sprint("payer-", i), options))
+		w.payers = append(w.payers, startPayer(t, fmt.Sprint("payer-", i), 20*time.Millisecond, options))
 	}
 	w.topics = append(w.topics, transactionLog)
 	w.awaitProgress()
