@@ -1,103 +1,234 @@
-//go:build integration || release
+//go:build release
 
 package upgrade
 
 import (
+	"bytes"
 	"context"
-	"io"
-	"net/http"
+	"encoding/json"
+	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/integration/launch"
 )
 
-// call sends a request to the HTTP API, which must succeed, and returns the response.
-func (n *node) call(method, path, body string) string {
-	n.t.Helper()
-	request, err := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.HTTPAddr()+path, strings.NewReader(body))
-	if err != nil {
-		n.t.Fatal(err)
+// newestLevel is the highest feature level of this tree.
+const newestLevel = 8
+
+// Each old topic has one partition with oldSegments segments, too few for a merge. The last one stays local.
+const oldSegments, oldSegmentRecords = 6, 10
+
+// oldTopics are written by the last release. Each feature has its own.
+var oldTopics = []string{"old-hidden", "old-deleted", "old-packed", "old-people", "old-jobs", "old-shared"}
+
+// oldKey is the key of a record in an old topic. Every segment has each key once.
+func oldKey(offset int) string { return fmt.Sprint("person-", offset%oldSegmentRecords) }
+
+// oldValues are the values of an old topic, by offset. They compress well.
+func oldValues(topic string) (values []string) {
+	for offset := range oldSegments * oldSegmentRecords {
+		values = append(values, fmt.Sprintf("%s %d of %s%s", topic, offset, oldKey(offset), strings.Repeat(".", 1000)))
 	}
-	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
-		n.t.Fatalf("%s %s: %s, %v", method, path, text, err)
-	}
-	return string(text)
+	return values
 }
 
-func TestNewFeaturesWorkOnWhatReleasesHaveStored(t *testing.T) {
-	for _, commit := range []string{"69aaeac", "49a8531e"} {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			if err := unpack(archiveOf(commit, killed), dir); err != nil {
-				t.Fatal(err)
-			}
-			history, latest := recordsOf(historyTopic), recordsOf(latestTopic)
-			replica := start(t, t.TempDir(), "firn.attach=file://"+filepath.ToSlash(filepath.Join(dir, "bucket")),
-				"firn.attach.poll.ms=1000")
-			replica.expect(historyTopic, history[:historyRecords-1])
-			replica.stop()
+// upgraded is a cluster at the newest level, with data of the last release.
+type upgraded struct {
+	*user
+	fleet      *fleet
+	oldObjects []string // the segment objects that the last release has written, relative to the bucket
+}
 
-			n := start(t, dir, "firn.http.write=true", "firn.tier.gc.grace.ms=1000", "firn.tier.checkpoint.interval.ms=1000")
-			n.await("the level is raised", func(ctx context.Context) bool { return n.raiseLevel(ctx, command.Level7) })
-			if deleted, err := n.admin.DeleteRecords(t.Context(), kadm.Offsets{historyTopic: {0: {At: 100}}}); err != nil ||
-				deleted.Error() != nil {
-				t.Fatal(deleted, err)
-			}
-			n.expect(historyTopic, history[100:])
-			n.call("POST", view.PathUndoRecords+"/"+historyTopic, "")
-			if _, err := n.admin.DeleteTopic(t.Context(), historyTopic); err != nil {
-				t.Fatal(err)
-			}
-			n.call("POST", view.PathUndoTopic+"/"+historyTopic, "")
-			n.expect(historyTopic, history)
-			n.expectOffset()
-			n.expectShared(historyTopic, history)
-
-			n.call("POST", view.PathErase+"/"+latestTopic, "3\n")
-			n.await("the erasure is done", func(context.Context) bool {
-				return strings.Contains(n.call("GET", view.PathErasures, ""), `"state":"done"`)
-			})
-			n.expect(latestTopic, slices.DeleteFunc(latest, func(value string) bool { return value[0] == '3' }))
+// TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease upgrades a cluster, downgrades it, upgrades it again and
+// raises the level. The load runs until the end.
+func TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
+	f := newFleet(t)
+	for i := range f.settings {
+		f.settings[i] = append(f.settings[i], "firn.tier.checkpoint.interval.ms=1000", "firn.tier.gc.grace.ms=1000")
+	}
+	f.start(*clusterBinary, 1, 2, 3)
+	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
+	l.awaitVoters(len(f.nodes))
+	for _, topic := range oldTopics {
+		l.writeOldTopic(topic)
+	}
+	l.writeOldSchemas()
+	for _, topic := range oldTopics {
+		l.await(topic+" is in the bucket", func(ctx context.Context) bool {
+			starts, _ := l.admin.ListLocalLogStartOffsets(ctx, topic)
+			return starts[topic][0].Offset >= (oldSegments-1)*oldSegmentRecords
 		})
 	}
+	oldObjects := f.segmentObjects()
+
+	f.replace(l, f.today, 1, 2, 3)
+	f.replace(l, *clusterBinary, 3, 2, 1)
+	ports, err := launch.FreePorts(t.Context(), len(f.nodes))
+	must(t, err)
+	for i, port := range ports { // the last release rejects this setting
+		f.settings[i] = append(f.settings[i], fmt.Sprint("firn.registry.listener=127.0.0.1:", port))
+	}
+	f.replace(l, f.today, 1, 2, 3)
+	l.awaitLevel(1)
+	l.expectNewestLevel()
+	l.await("the newest level is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, newestLevel) })
+	for id := 1; id <= len(f.nodes); id++ {
+		one := connect(t, f.address(id))
+		one.awaitLevel(newestLevel)
+		one.client.Close()
+	}
+
+	for _, feature := range []struct {
+		name  string
+		check func(*upgraded)
+	}{
+		{"undo of records", (*upgraded).checkUndoOfRecords},
+		{"undo of a topic", (*upgraded).checkUndoOfTopic},
+		{"packing", (*upgraded).checkPacking},
+		{"table and erasure", (*upgraded).checkTableAndErasure},
+		{"schema registry", (*upgraded).checkRegistry},
+		{"share group", (*upgraded).checkShareGroup},
+		{"read replica", (*upgraded).checkReadReplica},
+		{"link from the upgraded cluster", (*upgraded).checkLinkAsSource},
+		{"link from the last release", (*upgraded).checkLinkAsTarget},
+	} {
+		t.Run(feature.name, func(t *testing.T) {
+			u := &upgraded{user: connect(t, f.address(1)), fleet: f, oldObjects: oldObjects}
+			defer u.client.Close()
+			feature.check(u)
+		})
+		l.goesOn()
+	}
+	l.end()
 }
 
-// expectShared reads a topic with a new share group.
-func (n *node) expectShared(topic string, want []string) {
-	n.t.Helper()
-	group := kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+}
+
+// expectNewestLevel fails when a level is added, so that its feature gets a check here.
+func (u *user) expectNewestLevel() {
+	u.t.Helper()
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "test", "1"
+	response, err := request.RequestWith(u.t.Context(), u.client)
+	must(u.t, err)
+	if !slices.ContainsFunc(response.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == levelFeature && f.MaxVersion == newestLevel
+	}) {
+		u.t.Fatalf("the newest level is not %d: %+v", newestLevel, response.SupportedFeatures)
+	}
+}
+
+// writeOldTopic writes uncompressed records with old timestamps, so that an undo has the longest time limit.
+func (l *load) writeOldTopic(topic string) {
+	l.t.Helper()
+	_, err := l.admin.CreateTopic(l.t.Context(), 1, 3, settingsOf(historyTopic), topic)
+	must(l.t, err)
+	producer := l.clientOf([]string{l.broker}, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
+	defer producer.Close()
+	var records []*kgo.Record
+	for offset, value := range oldValues(topic) {
+		at := historyBegins.Add(time.Duration(offset/oldSegmentRecords) * segmentStep)
+		records = append(records, &kgo.Record{Topic: topic, Key: []byte(oldKey(offset)), Value: []byte(value), Timestamp: at})
+	}
+	for segment := range slices.Chunk(records, oldSegmentRecords) {
+		must(l.t, producer.ProduceSync(l.t.Context(), segment...).FirstErr())
+	}
+}
+
+func (f *fleet) bucket() string { return filepath.Join(f.root, "bucket") }
+
+// segmentObjects lists the keys of the segment objects in the bucket.
+func (f *fleet) segmentObjects() (keys []string) {
+	paths, err := filepath.Glob(filepath.Join(f.bucket(), "*", "*", "*", "seg", "*.seg"))
+	must(f.t, err)
+	for _, path := range paths {
+		keys = append(keys, strings.TrimPrefix(path, f.bucket()+"/"))
+	}
+	return keys
+}
+
+// firn runs a command of this tree against the user's broker, and returns its standard output.
+func (u *upgraded) firn(stdin, line string) string {
+	u.t.Helper()
+	ctx, cancel := context.WithTimeout(u.t.Context(), 2*patience)
 	defer cancel()
-	_, err := n.client.Request(ctx, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}})
-	member, clientErr := kgo.NewClient(kgo.SeedBrokers(n.broker), kgo.ShareGroup("workers"), kgo.ConsumeTopics(topic))
-	if err != nil || clientErr != nil {
-		n.t.Fatal(err, clientErr)
+	cmd := exec.CommandContext(ctx, u.fleet.today, append(strings.Fields(line), "-b", u.broker)...)
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		u.t.Fatalf("firn %s: %v\n%s%s", line, err, out, &stderr)
 	}
-	defer member.Close()
-	var got []string
-	for len(got) < len(want) && ctx.Err() == nil {
-		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	return string(out)
+}
+
+// remoteSegments lists the remote segments of a topic, and counts those that the last release has written.
+func (u *upgraded) remoteSegments(topic string) (entries []view.TierEntry, old int) {
+	u.t.Helper()
+	var listed view.TierObjects
+	must(u.t, json.Unmarshal([]byte(u.firn("", "tier ls -f json "+topic)), &listed))
+	for _, entry := range listed.Entries {
+		if slices.Contains(u.oldObjects, entry.Key) {
+			old++
+		}
 	}
-	if !slices.Equal(got, want) {
-		n.t.Errorf("a share group got\n%q, not\n%q", got, want)
+	return listed.Entries, old
+}
+
+// expectOldObjects checks that a topic is still served from the objects of the last release.
+func (u *upgraded) expectOldObjects(topic string) {
+	u.t.Helper()
+	if entries, old := u.remoteSegments(topic); old < oldSegments-1 {
+		u.t.Fatalf("%s has only %d objects of the last release: %+v", topic, old, entries)
 	}
+}
+
+// expectValues is expect for long values.
+func (u *user) expectValues(topic string, want []string) {
+	u.t.Helper()
+	if got := u.read(topic, len(want)); !slices.Equal(got, want) {
+		u.t.Fatalf("%s has\n%.30q, not\n%.30q", topic, got, want)
+	}
+}
+
+// awaitOffsets waits until the only partition of a topic starts at an offset, and has reached an end offset.
+func (u *user) awaitOffsets(topic string, start, end int64) {
+	u.t.Helper()
+	u.await(fmt.Sprintf("%s has the offsets %d to %d", topic, start, end), func(ctx context.Context) bool {
+		starts, _ := u.admin.ListStartOffsets(ctx, topic)
+		ends, _ := u.admin.ListEndOffsets(ctx, topic)
+		first, found := starts.Lookup(topic, 0)
+		return found && first.Err == nil && first.Offset == start && ends[topic][0].Offset >= end
+	})
+}
+
+// startNode starts a single node beside the cluster, and returns a user of it.
+func (u *upgraded) startNode(binary string, settings ...string) *upgraded {
+	u.t.Helper()
+	node, err := launch.Firn{
+		Binary: binary, Dir: u.t.TempDir(), CPU: launch.AnyCPU, Settings: slices.Concat(smallNode, settings),
+	}.Start(u.t.Context())
+	must(u.t, err)
+	other := &upgraded{user: connect(u.t, node.Address), fleet: u.fleet}
+	u.t.Cleanup(func() {
+		other.client.Close()
+		if node.Kill(); u.t.Failed() {
+			u.t.Logf("the single node:\n%s", node.Tail())
+		}
+	})
+	return other
 }
