@@ -38,7 +38,10 @@ type Options struct {
 	ReadOnly bool
 }
 
-// DB is one Pebble database. Its methods may be called concurrently, but not after Close.
+// ErrClosed is the error of a read after Close, as by a request that has outlasted the shutdown.
+var ErrClosed = errors.New("the state database is closed")
+
+// DB is one Pebble database. Its methods may be called concurrently. After Close, only the reads of a Keyspace may.
 type DB struct {
 	pebble  *pebble.DB
 	fs      vfs.FS
@@ -46,6 +49,7 @@ type DB struct {
 	trouble *trouble
 	bulks   atomic.Int64 // how many there have been
 	writes  stall.Watch
+	closed  atomic.Bool
 }
 
 // Open opens the database, or creates it. A directory that is in use by another process is refused, and so is one
@@ -129,6 +133,7 @@ func openPebble(options Options) (*DB, error) {
 
 // Close writes out what is in memory and releases the directory. After a failed write it only releases what it can.
 func (db *DB) Close() error {
+	db.closed.Store(true)
 	if db.fatal.wedged.Load() {
 		// Pebble panicked inside a write and still holds its locks: closing would wait for them for ever.
 		return db.fatal.err()

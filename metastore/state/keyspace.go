@@ -15,7 +15,12 @@ type Keyspace struct {
 }
 
 // Get returns a copy of the value, or nil if the key is absent. A value that is present is never nil.
-func (k *Keyspace) Get(key []byte) ([]byte, error) { return get(k.db.pebble, k.space, key) }
+func (k *Keyspace) Get(key []byte) ([]byte, error) {
+	if k.db.closed.Load() {
+		return nil, ErrClosed
+	}
+	return get(k.db.pebble, k.space, key)
+}
 
 // Set stores a value.
 func (k *Keyspace) Set(key, value []byte) error {
@@ -35,6 +40,9 @@ func (k *Keyspace) Scan(prefix []byte, visit func(key, value []byte) error) erro
 
 // ScanRange is Scan over a range.
 func (k *Keyspace) ScanRange(part Range, visit func(key, value []byte) error) error {
+	if k.db.closed.Load() {
+		return ErrClosed
+	}
 	return scan(k.db.pebble, k.space, part, visit)
 }
 
@@ -75,6 +83,9 @@ func (k *Keyspace) Any(part Range) (found bool, err error) {
 }
 
 func (k *Keyspace) iterate(part Range) (*pebble.Iterator, error) {
+	if k.db.closed.Load() {
+		return nil, ErrClosed
+	}
 	lower, upper := part.bounds(k.space)
 	iterator, err := k.db.pebble.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
