@@ -31,8 +31,12 @@ def produce(stopping, brokers, name, first):
 
 
 def copy(stopping, consumer, producer, name):
+    revoked = threading.Event()
+    consumer.subscribe(["orders"], on_revoke=lambda *_: revoked.set())
     while not stopping.is_set():
         messages = consumer.consume(500, 0.3)
+        if revoked.is_set():  # the records in hand would be read again
+            raise KafkaException("the partitions were revoked")
         if not messages:
             continue
         for commit in (False, True):
@@ -49,24 +53,17 @@ def copy(stopping, consumer, producer, name):
 
 
 def process(stopping, brokers, name):
-    def lost(*_):  # the records in hand would be read again
-        if not closing:
-            raise KafkaException("the partitions were revoked")
-
     common = {"bootstrap.servers": brokers, "reconnect.backoff.max.ms": 1000}
     while not stopping.is_set():
-        closing = False
         consumer = Consumer(common | {
             "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
         producer = Producer(common | {"transactional.id": name, "transaction.timeout.ms": 15000})
         try:
             producer.init_transactions(TIMEOUT)
-            consumer.subscribe(["orders"], on_revoke=lost)
             copy(stopping, consumer, producer, name)
         except KafkaException as error:
             print("restarting after", error, file=sys.stderr, flush=True)
-        closing = True
         consumer.close()
 
 
