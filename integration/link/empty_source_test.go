@@ -1,0 +1,30 @@
+package link
+
+import (
+	"testing"
+	"time"
+)
+
+// The source forgets a leader epoch without records at its next election, so the empty batch that ends a gap must not
+// have that epoch. A tiered source still knows the earlier epochs, because it only hides deleted records.
+func TestElectionsAtAnEmptySourceDoNotStopAnArchiveWithAGap(t *testing.T) {
+	tiered := []string{withBucket, "firn.tier.roll.ms=1000"}
+	runWith(t, layout{source: tiered, target: tiered}, func(w *world) {
+		w.source.Create("t", 1, "remote.storage.enable=true")
+		w.source.Write("t", 0, "a")
+		w.link(keepHistory)
+		w.awaitCopied("t")
+		w.whileAway(func() {
+			w.source.Write("t", 0, "b c")
+			w.Eventually("uploads", w.source.uploadedEnd, 3)
+			w.Must(w.source.deleteBelow(3))
+			w.source.NewEpoch()
+		})
+		w.awaitCopyEvents("gap 1-3")
+		w.source.NewEpoch()
+		w.source.Write("t", 0, "d")
+		time.Sleep(time.Minute)
+		w.Equal("the reason for a stop", w.status().Topics[0].Reason, "")
+		w.awaitWords("0:a 3:d")
+	})
+}
