@@ -45,7 +45,9 @@ func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
 		return
 	}
-	p.log.HoldUploads(p.mayDiscard(next))
+	if p.log != nil { // nil if it failed to open
+		p.log.HoldUploads(p.mayDiscard(next))
+	}
 	if next.link.Is(image.LinkCopying) || previous != nil && previous.link.Is(image.LinkCopying) {
 		p.manager.copies.note(p)
 	}
