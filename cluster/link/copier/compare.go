@@ -79,6 +79,15 @@ func (c *comparison) conclude(ctx context.Context) error {
 	if c.epochEnd.EndOffset >= 0 {
 		s.common = c.Local.DivergesAt(c.epochEnd)
 	}
+	if s.common == end-1 && c.epochEnd.EndOffset >= end {
+		empty, err := c.isEmptyBatch(ctx, s.common)
+		if err != nil {
+			return fmt.Errorf("read the last copied batch from the object store: %w", err)
+		}
+		if empty { // it ends a gap, in a leader epoch without records that the source has forgotten
+			s.common = end
+		}
+	}
 	if s.common < end && c.latest == c.epoch {
 		return c.errOtherLog("the source's log ends at offset %d instead of %d, without an election", s.common, end)
 	}
@@ -101,6 +110,15 @@ func (c *comparison) conclude(ctx context.Context) error {
 	}
 	c.begin(s)
 	return nil
+}
+
+// isEmptyBatch reports whether the batch at an offset has neither records nor a producer.
+func (c *comparison) isEmptyBatch(ctx context.Context, offset int64) (_ bool, err error) {
+	header := c.HeaderAt(offset)
+	if offset >= c.Local.ShownStartOffset() && offset < c.Local.LocalLogStartOffset() {
+		header, err = c.LoadHeaderAt(ctx, offset)
+	}
+	return header != nil && header.Count() == 0 && !header.HasProducerID(), err
 }
 
 // findWitness returns the header of the batch at an offset, or nil. It reads the bucket only if no topic id identifies
