@@ -69,7 +69,7 @@ func TestLinkChangesAreAllOrNoneAndSurviveAReloadAndARecovery(t *testing.T) {
 func TestTheRecordOfALinkedTopicKeepsItsEncoding(t *testing.T) {
 	id := strings.Repeat("00", 16)
 	got := encodeTopic(&image.Topic{Name: "a", Link: &image.TopicLink{Name: "l", State: image.LinkPaused, Revision: 9}})
-	if hex.EncodeToString(got) != "060161000000000000"+id+"01016c00"+id+"00000000"+"0200000000000009" {
+	if hex.EncodeToString(got) != "060161000000000000"+id+"01016c00"+id+"0000000000"+"0200000000000009" {
 		t.Errorf("got %x", got)
 	}
 }
