@@ -194,7 +194,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		if ctx.Err() != nil {
 			return ctx.Err() // what has been measured is written
 		}
-		result.Commit, result.Kernel, result.Effort = commit, file.Machine.Kernel, o.effort.name
+		result.Commit, result.Effort = commit, o.effort.name
+		result.Processor, result.Kernel = file.Machine.Processor, file.Machine.Kernel
 		file.Results[row.Name] = result
 		if err := errors.Join(file.Save(o.results), writePages(o, file, rows)); err != nil {
 			return err

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	_ "embed" // for the method
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -28,7 +30,7 @@ func (f *File) Page(rows []Row) string {
 	p.line("")
 	p.line("Every measured row with its internal goal. [Benchmarks](../benchmarks.md) is the summary. " +
 		"`make bench-page` generates both from [benchmarks.json](benchmarks.json); do not edit them.")
-	p.machine(f.Machine)
+	p.machine(f.Machine.of(slices.Collect(maps.Values(f.Results))))
 	p.line("")
 	p.line(strings.TrimSpace(method))
 	for _, section := range sections(rows) {
@@ -104,6 +106,9 @@ func note(row Row, result Result) string {
 		text += " with `flush.messages=1`"
 	}
 	text += fmt.Sprintf("; %s, %s, blocks: %d, %.0f s", result.Taken, result.Commit, len(result.Blocks), result.Seconds)
+	if result.Processor != "" {
+		text += ", " + result.Processor
+	}
 	if result.Kernel != "" {
 		text += ", Linux " + result.Kernel
 	}

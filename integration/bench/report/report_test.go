@@ -98,7 +98,7 @@ func TestPage(t *testing.T) {
 func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	file := testFile()
 	file.Results["flushed"] = Result{
-		Commit: "def", Effort: "brief", Kernel: "6.2",
+		Commit: "def", Effort: "brief", Processor: "Slide rule", Kernel: "6.2",
 		Blocks: []Block{{Subject: []Values{{Rate: 1, P99: 9}}, Base: []Values{{Rate: 2, P99: 3}}}},
 	}
 	rows := append(testRows(), Row{Name: "flushed", Class: "B", Subject: "firn", Base: "Kafka"})
@@ -117,6 +117,7 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 		"## Kafka with `flush.messages=1`",
 		"| Rate (Kafka with `flush.messages=1`) | 1 MB/s | **2 MB/s** | `flushed` | def, brief |",
 		"| Tail (Kafka with `flush.messages=1`) | 9 ms | **3 ms** |",
+		"| Machine | Slide rule, ",
 		"Linux 6.2,",
 	} {
 		_, after, found := strings.Cut(rest, want)

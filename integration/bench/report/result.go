@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Values are the numbers of one run.
@@ -40,11 +42,13 @@ func (b Block) Excess(metric Metric) float64 {
 type Result struct {
 	Taken  string `json:"taken"`  // the day
 	Commit string `json:"commit"` // of firn
-	// Kernel is that of the machine at the time, and Effort the one that was asked for, if it was not the default.
-	Kernel  string  `json:"kernel,omitempty"`
-	Effort  string  `json:"effort,omitempty"`
-	Seconds float64 `json:"seconds"`
-	Blocks  []Block `json:"blocks,omitempty"`
+	// Processor and Kernel are those of the machine at the time, and Effort the one that was asked for, if it was not
+	// the default.
+	Processor string  `json:"processor,omitempty"`
+	Kernel    string  `json:"kernel,omitempty"`
+	Effort    string  `json:"effort,omitempty"`
+	Seconds   float64 `json:"seconds"`
+	Blocks    []Block `json:"blocks,omitempty"`
 	// Default are runs of firn with its own flush policy, where the row sets another.
 	Default []Values `json:"default,omitempty"`
 	// Foreign is the share of the machine that others used, from 0 to 1: the median of all runs.
@@ -66,6 +70,21 @@ type Machine struct {
 	Go         string `json:"go"`
 	Java       string `json:"java"`
 	Kafka      string `json:"kafka"`
+}
+
+// of returns the machine with the processors and kernels on which the results were measured.
+func (m Machine) of(results []Result) Machine {
+	var processors, kernels []string
+	for _, result := range results {
+		processors, kernels = append(processors, result.Processor), append(kernels, result.Kernel)
+	}
+	m.Processor, m.Kernel = cmp.Or(alternatives(processors), m.Processor), cmp.Or(alternatives(kernels), m.Kernel)
+	return m
+}
+
+func alternatives(names []string) string {
+	slices.Sort(names)
+	return strings.Join(slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" }), " or ")
 }
 
 // File is all results, beside the page that is made of them.

@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Headline is one line of the summary: one metric of a row that compares firn with Kafka.
@@ -47,7 +46,8 @@ func (f *File) WriteSummary(name string, rows []Row, headlines []Headline) error
 // Summary returns the text of docs/benchmarks.md. Rows in which Kafka flushes every message come last, in their own
 // table.
 func (f *File) Summary(rows []Row, headlines []Headline) string {
-	var standard, flushed, kernels []string
+	var standard, flushed []string
+	var results []Result
 	for _, h := range headlines {
 		result := f.Results[h.Row]
 		if slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.kafkaFlushes() }) {
@@ -55,20 +55,14 @@ func (f *File) Summary(rows []Row, headlines []Headline) string {
 		} else {
 			standard = append(standard, h.line(result, ""))
 		}
-		if result.Kernel != "" {
-			kernels = append(kernels, result.Kernel)
-		}
+		results = append(results, result)
 	}
 	var p page
 	p.text.WriteString(summaryIntro + "\n")
 	p.headlines(atDefaults, standard)
 	p.headlines(withFlush, flushed)
 	p.line("\n## Machine and command")
-	machine := f.Machine
-	if slices.Sort(kernels); len(kernels) > 0 {
-		machine.Kernel = strings.Join(slices.Compact(kernels), " or ")
-	}
-	p.machine(machine)
+	p.machine(f.Machine.of(results))
 	p.line("\n%s", reproduce)
 	return p.text.String()
 }
