@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/table/iceberg"
@@ -17,9 +18,11 @@ import (
 type exportedOrders struct{ *host }
 
 func (o exportedOrders) Complete(_ context.Context, _ *export.Plan, request *export.Request) error {
-	end := o.Fetch("orders", 0, 0).HighWatermark
-	request.Wanted = []export.Wanted{{Range: export.Range{To: end}, LogEnd: end}}
-	return nil
+	starts, err := o.Admin().ListStartOffsets(o.Ctx(), "orders")
+	start := starts["orders"][0].Offset
+	end := o.Fetch("orders", start, 0).HighWatermark
+	request.Wanted = []export.Wanted{{Range: export.Range{From: start, To: end}, LogStart: start, LogEnd: end}}
+	return err
 }
 func (exportedOrders) Resume(context.Context, *export.Plan) error { return nil }
 func (exportedOrders) Pin() json.RawMessage                       { return nil }
@@ -94,5 +97,22 @@ func TestATableRepeatsNothingAtAReplicaThatIsBehindOrHasHadElections(t *testing.
 		w.Eventually("end", func() any { return behind.partition().Tier.End }, 4)
 		behind.expectExport(lake, 1)
 		ahead.expectExport(lake, 0)
+	})
+}
+
+func TestATableContinuesAfterTheSourceHasDeletedAllItsRecords(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		lake, r := objectstore.NewMemory(), w.replica()
+		r.expectExport(lake, 1)
+		w.source.NewEpoch()
+		w.upload("b")
+		r.expectExport(lake, 1)
+		_, err := w.source.Admin().DeleteRecords(w.Ctx(), testbed.At("orders", 0, 2))
+		w.Must(err)
+		settle()
+		r.expectExport(lake, 0)
+		w.upload("c")
+		r.expectExport(lake, 1)
 	})
 }
