@@ -32,11 +32,11 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults
 	if err != nil {
 		return shown, err
 	}
-	changed, shown, err := planUsers(a.Metadata.Image(), request)
+	plan, shown, err := planUsers(a.Metadata.Image(), request)
 	if err != nil {
 		return shown, call.Refuse(http.StatusBadRequest, "no user was added: %w", err)
 	}
-	for chunk := range slices.Chunk(changed, credentialsPerCommand) {
+	for chunk := range slices.Chunk(plan.Set, credentialsPerCommand) {
 		if _, err := a.Metadata.Propose(r.Context(), command.AlterCredentials{Set: chunk}); err != nil {
 			return shown, fmt.Errorf("failed to store some of the users: %w", err)
 		}
@@ -44,12 +44,20 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults
 			c.Audit("user set", "user", credential.User, "mechanism", credential.Mechanism.String(), "link", link.Name)
 		}
 	}
+	for chunk := range slices.Chunk(plan.Remove, credentialsPerCommand) {
+		if _, err := a.Metadata.Propose(r.Context(), command.AlterCredentials{Remove: chunk}); err != nil {
+			return shown, fmt.Errorf("failed to delete some of the replaced credentials: %w", err)
+		}
+		for _, id := range chunk {
+			c.Audit("user deleted", "user", id.User, "mechanism", id.Mechanism.String(), "link", link.Name)
+		}
+	}
 	return shown, nil
 }
 
-// planUsers returns the credentials to store. A user with another password here may be another person, so it does not
-// get the source's password for a second mechanism either.
-func planUsers(img *image.Image, request view.LinkUsers) (changed []access.Credential, shown view.LinkUserResults,
+// planUsers returns the credentials to store and to delete. A user with another password here may be another person, so
+// it does not get the source's password for a second mechanism either. A replaced user keeps no password from here.
+func planUsers(img *image.Image, request view.LinkUsers) (plan command.AlterCredentials, shown view.LinkUserResults,
 	err error,
 ) {
 	credentials, wanted := []access.Credential{}, map[access.CredentialID]access.Credential{}
@@ -59,7 +67,7 @@ func planUsers(img *image.Image, request view.LinkUsers) (changed []access.Crede
 			err = errors.New("it appears twice")
 		}
 		if err != nil {
-			return nil, shown, fmt.Errorf("user %.100q: %w", given.User, err)
+			return plan, shown, fmt.Errorf("user %.100q: %w", given.User, err)
 		}
 		credentials, wanted[credential.ID()] = append(credentials, credential), credential
 	}
@@ -76,13 +84,21 @@ func planUsers(img *image.Image, request view.LinkUsers) (changed []access.Crede
 		case !request.Replace && slices.ContainsFunc(mechanisms(), differs):
 			result.Result = view.LinkUserSkipped
 		case found:
-			result.Result, changed = view.LinkUserReplaced, append(changed, credential)
+			result.Result, plan.Set = view.LinkUserReplaced, append(plan.Set, credential)
 		default:
-			result.Result, changed = view.LinkUserAdded, append(changed, credential)
+			result.Result, plan.Set = view.LinkUserAdded, append(plan.Set, credential)
 		}
 		shown.Users = append(shown.Users, result)
+		for _, mechanism := range mechanisms() {
+			id := access.CredentialID{User: credential.User, Mechanism: mechanism}
+			if _, given := wanted[id]; request.Replace && !given && differs(mechanism) {
+				plan.Remove = append(plan.Remove, id)
+				shown.Users = append(shown.Users,
+					view.LinkUserResult{User: id.User, Mechanism: mechanism.String(), Result: view.LinkUserDeleted})
+			}
+		}
 	}
-	return changed, shown, nil
+	return plan, shown, nil
 }
 
 func decodeCredential(given view.LinkCredential) (access.Credential, error) {

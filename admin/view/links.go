@@ -41,6 +41,7 @@ const (
 const (
 	LinkUserAdded     = "added"
 	LinkUserReplaced  = "replaced"
+	LinkUserDeleted   = "deleted"
 	LinkUserUnchanged = "unchanged"
 	LinkUserSkipped   = "skipped"
 )
@@ -219,6 +220,7 @@ type LinkUserResults struct {
 type LinkUserResult struct {
 	User      string `json:"user"`
 	Mechanism string `json:"mechanism"`
-	// `added`, `replaced`, `unchanged`, or `skipped` if the user already has other credentials here.
+	// `added`, `replaced`, `unchanged`, `skipped` if the user already has other credentials here, or `deleted` if a
+	// replaced user lacks the mechanism at the source.
 	Result string `json:"result"`
 }

@@ -412,6 +412,7 @@ export const LinkWarning = "warning";
 export const LinkInfo = "info";
 export const LinkUserAdded = "added";
 export const LinkUserReplaced = "replaced";
+export const LinkUserDeleted = "deleted";
 export const LinkUserUnchanged = "unchanged";
 export const LinkUserSkipped = "skipped";
 

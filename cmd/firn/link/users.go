@@ -27,7 +27,7 @@ func usersCommand() *cobra.Command {
 	}
 	server := cli.AddHTTPFlag(cmd)
 	file := cmd.Flags().String("dump", "", "`FILE` with the output of kafka-dump-log.sh; - is standard input")
-	replace := cmd.Flags().Bool("replace", false, "also set the passwords of users who exist here")
+	replace := cmd.Flags().Bool("replace", false, "also replace all credentials of users who exist here")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*users, error) {
 		if *file == "" {
 			return nil, cli.UsageError(cmd, errors.New("missing --dump FILE"))
