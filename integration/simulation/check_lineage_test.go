@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -26,7 +27,7 @@ func sameLineage(a *actor) {
 			var err error
 			for _, r := range p.replicas {
 				if err == nil && slices.Contains(p.ISR, r.broker()) && !r.on.frozen() {
-					err = compareLineage(leader, r)
+					err = compareLineage(leader, r, p.topic == linkedTable)
 				}
 			}
 			if last := compared.of(p.placed); err == nil && *last != p.Epoch && a.seesBucket(leader.process, p.id) {
@@ -54,10 +55,26 @@ func (r seenReplica) lineageStart() int64 {
 	return r.End
 }
 
-func compareLineage(leader, r seenReplica) error {
+// lacks reports whether compaction has left no batch at an offset.
+func (r seenReplica) lacks(offset int64) bool {
+	data, err := r.Batches(offset, r.End)
+	first, _, invalid := record.Next(data)
+	return err == nil && invalid == nil && first.BaseOffset() > offset
+}
+
+// compareLineage allows one difference in the copy of a compacted topic. Two leaders may copy the start of an epoch
+// before and after the source has removed it, and the later one cannot know the epoch of the removed offsets.
+func compareLineage(leader, r seenReplica, compactedCopy bool) error {
 	from, to := max(leader.lineageStart(), r.lineageStart()), min(leader.HighWatermark, r.End)
 	for _, entry := range slices.Concat(leader.Epochs(), r.Epochs()) {
 		if at := max(entry.StartOffset, from); at < to && leader.EpochAt(at) != r.EpochAt(at) {
+			older := r
+			if leader.EpochAt(at) < r.EpochAt(at) {
+				older = leader
+			}
+			if compactedCopy && older.lacks(at) {
+				continue
+			}
 			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, leader, leader.Epochs(), r,
 				r.Epochs())
 		}

@@ -293,7 +293,8 @@ func (g *movingGroup) move(a *actor, m *migration) {
 	m.model.mu.Lock()
 	paused := m.pausedAt.After(asked.Add(-a.session)) && g == &m.early // a paused link serves its last copy
 	m.model.mu.Unlock()
-	if got != want && !(got < want && (paused || m.forced || m.lossy && got >= m.logs[0].end)) {
+	// A source that loses records loses commits too.
+	if got != want && !(got < want && (paused || m.forced || m.lossy && (got >= m.logs[0].end || got >= g.fetch(a, atSource)))) {
 		a.suspectUnlessLost(time.Time{}, []string{offsetsTopic}, "%s has committed offset %d at the source, and gets %d",
 			g.name, want, got)
 	}

@@ -169,8 +169,8 @@ func (g *movingGroup) commit(a *actor, offset int64, options ...kgo.Opt) {
 }
 
 // fetch names the partition, as a consumer does.
-func (g *movingGroup) fetch(a *actor) (offset int64) {
-	client := a.client(kgo.MaxVersions(kversion.V3_5_0())) // without topic ids
+func (g *movingGroup) fetch(a *actor, options ...kgo.Opt) (offset int64) {
+	client := a.client(append(options, kgo.MaxVersions(kversion.V3_5_0()))...) // without topic ids
 	defer client.Close()
 	a.insist(g.name+" fetches its offset", func(ctx context.Context) error {
 		asked := kmsg.OffsetFetchRequest{
