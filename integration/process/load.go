@@ -138,6 +138,10 @@ func encodedFetch(topic string, partition int32, offset int64, maxWait time.Dura
 func (n *Node) steady(pause time.Duration, body func()) (latencies []time.Duration) {
 	n.t.Helper()
 	client := n.Client(kgo.DefaultProduceTopic("beside"), kgo.ProducerLinger(0))
+	// The first request also waits for a producer id, which a large metadata change delays.
+	if err := client.ProduceSync(n.t.Context(), kgo.StringRecord("steady")).FirstErr(); err != nil {
+		n.t.Fatal(err)
+	}
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
