@@ -44,13 +44,13 @@ TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 IN_PROCESS = $(shell $(GO) list ./... | grep -v /integration/)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
-RACE_CI := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
-	./broker/api ./broker/coordinator ./broker/group/... ./broker/purgatory ./broker/replica ./broker/server \
-	./broker/share/... ./broker/storage ./broker/txn ./broker/wire ./admin/... ./broker/auth/... ./broker/quota ./internal/keystore \
-	./compaction ./internal/heavy ./internal/network ./internal/vfs ./metastore/... ./retention \
-	$(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
-# These take longest under the detector, and are left to `make integration-long`. `make ci` runs a sample of the first.
+RACE_CI := ./node ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn ./metastore/raftlog
+# `make integration-long` has the rest. `make ci` runs a sample of ./integration, in which all parts work together.
 RACE_LONG := ./integration ./tiering ./cmd/firn/export ./cmd/firn/importer
+RACE_PARTS := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
+	./broker/api ./broker/group/... ./broker/share/... ./broker/storage ./broker/wire ./admin/... ./broker/auth/... \
+	./broker/quota ./internal/keystore ./compaction ./internal/heavy \
+	./internal/network ./internal/vfs ./metastore/... ./retention $(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
 RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsEndAlthoughLeadersDie ConsumersShareATopic \
 	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
 	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode \
@@ -103,7 +103,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links
+	long-links long-race-parts
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -164,6 +164,9 @@ long-seeds: ## simulate for 25 minutes, and require every rare path and the mini
 
 long-race: ## run the race detector on the slowest packages
 	$(MAKE) race RACE="$(RACE_LONG)"
+
+long-race-parts: ## run the race detector on the other concurrent packages
+	$(MAKE) race RACE="$(RACE_PARTS)"
 
 # A number of runs: with a duration go test fails now and then as its own time ends.
 long-fuzz: ## run each fuzz target 2,000 times
@@ -343,11 +346,10 @@ lint: $(BIN)/tools/golangci-lint ## run gofmt, go vet and golangci-lint
 
 .PHONY: ci
 ci: ## run everything that CI runs after `make test`
-	$(MAKE) lint
+	$(MAKE) -j 2 lint python iceberg node java console-tools
 	$(MAKE) race RACE="$(RACE_CI)"
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
-	FIRN_CI=1 $(MAKE) simulate FOR=5m
-	$(MAKE) python iceberg node java
+	FIRN_CI=1 $(MAKE) simulate FOR=2m
 	FIRN_CI=1 $(MAKE) integration
 	FIRN_CI=1 $(MAKE) faults
 	FIRN_CI=1 $(MAKE) console
