@@ -50,6 +50,12 @@ func TestLongLinkMovesALiveKafkaWhileBothSidesAreKilled(t *testing.T) {
 		m.link("status", "--wait").Output(t)
 		killNode(round)
 		m.restartKafka()
+		for _, a := range processors { // the one in Python sometimes hangs after Kafka was killed
+			if a.client == "librdkafka" {
+				a.session.Kill()
+				a.start(m.source.Kafka)
+			}
+		}
 		m.awaitProgress(all)
 		cluster.KillAndRestart()
 	}
