@@ -344,13 +344,17 @@ lint: $(BIN)/tools/golangci-lint ## run gofmt, go vet and golangci-lint
 	$(GO) -C $(BUNDLER) vet ./...
 	$(BIN)/tools/golangci-lint run --build-tags integration,release,long ./...
 
+# The integration tests often wait, and the linter uses that time.
+.PHONY: lint-when-idle
+lint-when-idle:
+	nice -n 19 $(MAKE) lint
+
 .PHONY: ci
 ci: ## run everything that CI runs after `make test`
-	$(MAKE) -j 2 lint python iceberg node java console-tools
-	$(MAKE) race RACE="$(RACE_CI)"
+	$(MAKE) -j 2 race RACE="$(RACE_CI)" python iceberg node java console-tools
 	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
 	FIRN_CI=1 $(MAKE) simulate FOR=2m
-	FIRN_CI=1 $(MAKE) integration
+	FIRN_CI=1 $(MAKE) -j 2 lint-when-idle integration
 	FIRN_CI=1 $(MAKE) faults
 	FIRN_CI=1 $(MAKE) console
 
