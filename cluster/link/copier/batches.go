@@ -69,6 +69,9 @@ func compareBatches(ours, theirs record.Batch) likeness {
 	return undecided
 }
 
+// isPlaceholder reports whether a batch only occupies offsets, like the one that ends a gap.
+func isPlaceholder(batch record.Batch) bool { return batch.Count() == 0 && !batch.HasProducerID() }
+
 // withoutAborts implements breakage.LinkDropsAborts. The last batch stays, or it would be fetched again and again.
 func withoutAborts(records []byte) (kept []byte) {
 	for batch, rest, err := record.Next(records); err == nil; batch, rest, err = record.Next(rest) {

@@ -118,7 +118,7 @@ func (c *comparison) isEmptyBatch(ctx context.Context, offset int64) (_ bool, er
 	if offset >= c.Local.ShownStartOffset() && offset < c.Local.LocalLogStartOffset() {
 		header, err = c.LoadHeaderAt(ctx, offset)
 	}
-	return header != nil && header.Count() == 0 && !header.HasProducerID(), err
+	return header != nil && isPlaceholder(header), err
 }
 
 // findWitness returns the header of the batch at an offset, or nil. It reads the bucket only if no topic id identifies

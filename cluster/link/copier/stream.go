@@ -143,7 +143,7 @@ func (s *stream) checkHole(records []byte, sourceStart int64) error {
 		return nil //nolint:nilerr // append reports a corrupt batch
 	}
 	begins := first.BaseOffset()
-	if first.Count() == 0 && !first.HasProducerID() {
+	if isPlaceholder(first) {
 		begins = first.NextOffset()
 	}
 	if begins <= max(end, s.from) || len(openTransactions(s.Local)) == 0 {
