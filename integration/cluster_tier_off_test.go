@@ -142,6 +142,31 @@ func TestNoReplicaIsReReplicatedForRecordsPastLocalRetention(t *testing.T) {
 	})
 }
 
+// The leader has only a backfill with old timestamps on its disk. The recent records before it are on broker 1.
+func TestOldTimestampsAtTheLeaderRemoveNoRecentRecordsWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent, backfill, client := c.batches("t", 0, 0, 600), numbered("t", 0, 600, 200, 100), c.client()
+		for _, record := range backfill {
+			record.Timestamp = time.Now().Add(-2 * time.Hour)
+			c.produce(client, record)
+		}
+		c.sleep(30 * time.Second)
+		c.moveReplicas("t", 0, 3, 2, 1)
+		c.inSync("t")
+		c.sleep(6 * time.Minute) // the preferred replica leads
+		if starts := c.localStarts(); c.leaderOf("t", 0) != 3 || starts[0] != 0 || starts[2] < 600 {
+			t.Fatalf("broker %d leads, and the local logs start at %v", c.leaderOf("t", 0), starts)
+		}
+		c.disableTier()
+		c.inSync("t")
+		if starts, remote := c.localStarts(), c.offsetAt("t", 0, latestTiered); starts != [3]int64{} || remote >= 0 {
+			t.Fatalf("the local logs start at %v, and the last remote offset is %d", starts, remote)
+		}
+		expectSame(t, c.read("t", 0, 0), append(sent, backfill...))
+	})
+}
+
 func TestReplicasAreReReplicatedOnlyAfterHiddenRecordsAreRemoved(t *testing.T) {
 	besideController(t, []string{"firn.tier.gc.grace.ms=180000", "firn.tier.undo.ms=180000"}, func(c *cluster) {
 		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "-2", "min.insync.replicas": "2"}))

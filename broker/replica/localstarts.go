@@ -76,8 +76,12 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 		return 0, false, nil
 	}
 	start, highest := max(slices.Min(s.starts), s.neededFrom(s.state.tier)), slices.Max(s.starts)
-	if s.state.tier.Segments > 0 { // no replica is re-replicated for records that local retention was free to delete
-		start = max(start, min(highest, expiredLocally(s.log, s.Config())))
+	// No replica is re-replicated for records that local retention was free to delete.
+	if s.state.tier.Segments > 0 && highest > start {
+		start = max(start, min(highest, beyondLocalBytes(s.log, s.Config())))
+		if start, err = s.skipOldRecords(ctx, start, highest); err != nil {
+			return 0, false, err
+		}
 	}
 	if highest <= start {
 		return start, true, nil
@@ -102,28 +106,42 @@ func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartiti
 	}
 }
 
-// expiredLocally returns an offset below which this log shows all records to be past local retention; 0 if it has none.
-func expiredLocally(log *storage.Log, cfg *settings.TopicConfig) (offset int64) {
+// beyondLocalBytes returns an offset below which this log shows all records to exceed local.retention.bytes, or 0.
+func beyondLocalBytes(log *storage.Log, cfg *settings.TopicConfig) int64 {
 	if limit := cfg.EffectiveLocalRetentionBytes(); limit >= 0 {
 		size := int64(0)
 		for _, segment := range slices.Backward(log.Segments()) {
 			if size += segment.Size; size >= limit {
-				offset = segment.BaseOffset
-				break
+				return segment.BaseOffset
 			}
 		}
 	}
-	if limit := cfg.EffectiveLocalRetentionMs(); limit >= 0 {
-		end := log.HighWatermark()
-		first, found, err := log.OffsetForTimestamp(max(0, log.NowMs()-limit), end)
-		if found {
-			end = first.Offset
-		}
-		if err == nil && end > log.LocalLogStartOffset() {
-			offset = max(offset, end)
+	return 0
+}
+
+// skipOldRecords returns the first offset in [from, to] that may be within local.retention.ms.
+func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, error) {
+	limit := s.Config().EffectiveLocalRetentionMs()
+	if limit < 0 || from >= to {
+		return from, nil
+	}
+	horizon, end, local := max(0, s.log.NowMs()-limit), s.log.HighWatermark(), s.log.LocalLogStartOffset()
+	first, found, err := s.log.OffsetForTimestamp(horizon, end)
+	if found {
+		end = first.Offset
+	}
+	if err != nil || end <= local {
+		return from, err
+	}
+	// Timestamps may decrease, so old records on this disk say nothing about those before them.
+	if from < local {
+		if first, found, err = s.manager.options.Remote.OffsetForTimestamp(ctx, s.id, horizon); err != nil {
+			return from, fmt.Errorf("find the records of %s within local retention: %w", s.topicPartition, err)
+		} else if found {
+			end = min(end, first.Offset)
 		}
 	}
-	return offset
+	return max(from, min(to, end)), nil
 }
 
 // rereplicateOne picks a replica whose local log starts above an offset: a follower, or the leader if no other does.
