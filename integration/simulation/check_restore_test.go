@@ -172,7 +172,8 @@ func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, 
 	return offsets, nil
 }
 
-// startRestored restores a single node beside the cluster. Retention and compaction are off on it.
+// startRestored restores a single node beside the cluster. Compaction is off on it, and retention runs only in the
+// partitions that wake it.
 func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
 	config, err := firn.LoadConfig(firn.Sources{Set: append([]string{
 		"listeners=PLAINTEXT://" + restoredAddress, "firn.http.listener=restored:9644", "firn.data.dir=" + machine.DataDir,
@@ -206,6 +207,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 			a.reach(restoreFoundSegments, p.Found)
 		}
 	}
+	time.Sleep(time.Second) // hidden records that are due wake retention
 	img := product.Inspect(restored).Image()
 	for _, topic := range img.LinkTopics(linkName) {
 		if topic.Link.Is(image.LinkCopying) {
@@ -219,7 +221,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		topic, _ := img.Heading(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
 		if !deleted && !unsaved && topic.Configs["remote.storage.enable"] != "false" {
-			a.expectRestoredLog(log, ends[log.name()])
+			a.expectRestoredLog(log, ends[log.name()], retainedFrom(img, log.id))
 		}
 	}
 	if b.configs != nil {
@@ -242,9 +244,21 @@ func (l restoredLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// retainedFrom returns the log start offset of a partition with a retention limit, and 0 for any other.
+func retainedFrom(img *image.Image, id kafka.TopicIDPartition) int64 {
+	topic, _ := img.HeadingByID(id.ID)
+	spec, found := img.PartitionByID(id)
+	config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
+	// No run lasts as long as the default retention.
+	if l := limitsOf(&config); err != nil || !found || spec.Tier == nil || l.bytes < 0 && (l.ms < 0 || l.ms > 3600_000) {
+		return 0
+	}
+	return spec.Tier.ShownStart()
+}
+
 // expectRestoredLog reads a partition from the restored node. It may have more than the manifest had, since the log
 // start offset and compaction are as of the checkpoint, and an upload may not have been committed yet.
-func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition) {
+func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition, retained int64) {
 	highest := log.Tier.ShownStart()
 	if a.has("undo-records") { // the checkpoint may hide what an undo has brought back since
 		highest = max(highest, a.removableOf(log.id))
@@ -252,6 +266,7 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 	if restored.Start > highest || restored.End < log.Tier.End || len(restored.Damaged) > 0 {
 		a.failf("%v comes back as %+v", log.placed, restored)
 	}
+	restored.Start = max(restored.Start, retained)
 	from := map[string]map[int32]kgo.Offset{log.topic: {log.id.Partition: kgo.NewOffset().At(restored.Start)}}
 	client := a.client(kgo.SeedBrokers(restoredAddress), kgo.KeepControlRecords(), kgo.ConsumePartitions(from),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
