@@ -85,24 +85,22 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	})
 }
 
-// mayLackTopics reports whether newer metadata could change the response. An unknown name is no error, and matters only
-// if a deleted topic may have come back under it: a consumer that gets no offset applies auto.offset.reset.
+// mayLackTopics reports whether newer metadata could change the response. A topic can appear together with offsets,
+// through an undo, an attachment or a link, and a consumer that gets no offset applies auto.offset.reset.
 func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
-	unknownName := asked.Topics == nil
-	for i := range asked.Topics {
-		if id := kafka.TopicID(asked.Topics[i].TopicID); id.IsZero() {
-			_, found := img.Heading(asked.Topics[i].Topic)
-			unknownName = unknownName || !found
-		} else if _, found := img.HeadingByID(id); !found {
-			return true
-		}
-	}
-	if unknownName {
+	if asked.Topics == nil {
 		for range img.DeletedTopics() {
 			return true
 		}
+		return len(img.Attachments())+len(img.Links()) > 0
 	}
-	return unknownName && len(img.Attachments())+len(img.Links()) > 0 // such a topic comes with its source's offsets
+	return slices.ContainsFunc(asked.Topics, func(topic kmsg.OffsetFetchRequestGroupTopic) bool {
+		_, found := img.Heading(topic.Topic)
+		if id := kafka.TopicID(topic.TopicID); !id.IsZero() {
+			_, found = img.HeadingByID(id)
+		}
+		return !found
+	})
 }
 
 // awaitsSource reports whether a requested topic is attached, but its source's checkpoint has not been read since a

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestOffsetFetchCatchesUpIfADeletedTopicMayHaveComeBack(t *testing.T) {
+func TestOffsetFetchCatchesUpIfATopicMayHaveAppearedWithOffsets(t *testing.T) {
 	plain := image.Empty().WithTopic(&image.Topic{ID: kafka.TopicID{1}, Name: "here", Partitions: image.NewPartitions(1)})
 	undoable := plain.WithDeleted(&image.DeletedTopic{Topic: &image.Topic{ID: kafka.TopicID{2}, Name: "deleted"}})
 	for _, c := range []struct {
@@ -18,7 +18,8 @@ func TestOffsetFetchCatchesUpIfADeletedTopicMayHaveComeBack(t *testing.T) {
 		topic string
 		want  bool
 	}{
-		{plain, "other", false},
+		{plain, "other", true}, // the first link or attachment may have brought it
+		{plain, "here", false},
 		{plain, "", false},
 		{undoable, "", true},
 		{undoable, "here", false},
