@@ -189,7 +189,7 @@ func partitionState(tp kafka.TopicPartition, r *Report) (state State, reason str
 		return Stopped, fmt.Sprintf("partition %d: %s", tp.Partition, cmp.Or(r.Reason, stopText(r.Stop)))
 	case r.Waiting != "":
 		return Waiting, fmt.Sprintf("partition %d: %s", tp.Partition, r.Waiting)
-	case !r.CaughtUp || r.Behind >= followingWithin:
+	case !r.Readable || r.Behind >= followingWithin:
 		return Copying, ""
 	}
 	return Following, ""

@@ -35,6 +35,7 @@ type Report struct {
 	SourceEnd      int64         // the source's high watermark at the last contact, or -1
 	Verified       bool          // the source has confirmed in this leader epoch that the log does not diverge
 	CaughtUp       bool          // this leader has reached an end offset of the source at least once
+	Readable       bool          // the records up to that offset are committed
 	SinceContact   time.Duration // since the source's last response, or since the copy began
 	Behind         time.Duration // since the log last had all records of the source; 0 if it has them
 	Bytes, Records int64         // copied by this leader

@@ -103,7 +103,7 @@ func TestTheMigrationGuideMovesASecuredCluster(t *testing.T) {
 	next := followGuide(t, page, source.saslTLS+" --acls --quotas", s.broker)
 	next("1 topic, 1 partition, 1 group", "No errors")
 	next("Created link old")
-	next("orders following 1")
+	next("orders following 1 0")
 	next("orders SCRAM-SHA-256 added")
 	s.awaitOutput(t, "acl list", "User:orders")
 	s.awaitOutput(t, "quota list", "producer_byte_rate")

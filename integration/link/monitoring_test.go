@@ -38,3 +38,17 @@ func TestHealthAndMetricsReportOnlyALinksRealProblems(t *testing.T) {
 		w.Eventually("health with the source", warnings, "")
 	})
 }
+
+func TestATopicIsFollowingOnlyOnceItsHistoryIsReadable(t *testing.T) {
+	runWith(t, layout{targetNodes: 3}, func(w *world) {
+		w.source.Create("orders", 1, "min.insync.replicas=3")
+		w.source.Write("orders", 0, "a b")
+		w.target.nodes[2].Stop()
+		w.link()
+		time.Sleep(time.Minute)
+		w.awaitStates("orders=copying")
+		w.target.nodes[2].Start()
+		w.awaitStates("orders=following")
+		w.Equal("the high watermark", w.target.leader("orders", 0).Fetch("orders", 0, 0).HighWatermark, int64(2))
+	})
+}

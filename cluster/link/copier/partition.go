@@ -83,6 +83,7 @@ type progress struct {
 	// The log has everything that the source had at caughtUp. It will have that of targetAt when it reaches target.
 	caughtUp, targetAt time.Time
 	target             int64
+	historyEnd         int64     // of the log, when it first caught up
 	emptyAt            time.Time // when the log was last seen without records
 	// firstStart is the source's log start offset when the topic was linked, or -1 before that is known.
 	firstStart int64

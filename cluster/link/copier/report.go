@@ -60,6 +60,7 @@ func (p *partition) describe(r *link.Report) {
 	defer p.mu.Unlock()
 	p.noteIdle()
 	r.CaughtUp = !p.caughtUp.IsZero()
+	r.Readable = r.CaughtUp && r.HighWatermark >= min(p.historyEnd, p.Local.EndOffset())
 	r.SourceEnd, r.SinceContact, r.Waiting = p.sourceEnd, time.Since(later(p.begun, p.contact)), p.waiting
 	if p.stream != nil {
 		r.Verified = p.stream.verified

@@ -254,6 +254,9 @@ func (s *stream) noteCopied(size int) {
 	if s.stream != s {
 		return
 	}
+	if s.caughtUp.IsZero() {
+		s.historyEnd = end
+	}
 	if end >= s.sourceEnd {
 		s.caughtUp, s.targetAt, s.waiting = s.contact, time.Time{}, ""
 	} else if end >= s.target {
