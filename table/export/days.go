@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/spill"
 )
 
 // day counts days of UTC from the year 1 on. For an Iceberg table it counts from 1970, or is noDay.
@@ -52,7 +53,7 @@ func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + y
 
 // laterDays sorts the records of one partition by day, on the disk. Those of a day keep their order.
 type laterDays struct {
-	spool         spool
+	spool         spill.File
 	memoryBytes   int
 	exact         bool      // the days are those of an Iceberg table
 	memory        []byte    // encoded records
@@ -94,7 +95,7 @@ func (l *laterDays) spill() error {
 			continue
 		}
 		l.packed, l.plain = s2.Encode(l.packed[:cap(l.packed)], l.plain), l.plain[:0]
-		l.blocks = append(l.blocks, stretch{run.day, l.spool.size, l.spool.size + int64(len(l.packed))})
+		l.blocks = append(l.blocks, stretch{run.day, l.spool.Size(), l.spool.Size() + int64(len(l.packed))})
 		if _, err := l.spool.Write(l.packed); err != nil {
 			return err
 		}
@@ -125,14 +126,15 @@ func (l *laterDays) drain(r *columns.Record, visit func(*columns.Record) error, 
 			}
 		}
 	}
-	l.blocks, l.spool.size = l.blocks[:0], 0
+	l.blocks = l.blocks[:0]
+	l.spool.Reset()
 	return nil
 }
 
 func (l *laterDays) load(block stretch) (err error) {
 	size := int(block.end - block.start)
 	l.packed = slices.Grow(l.packed[:0], size)[:size]
-	if n, err := l.spool.file.ReadAt(l.packed, block.start); n < size {
+	if n, err := l.spool.ReadAt(l.packed, block.start); n < size {
 		return err
 	}
 	l.plain, err = s2.Decode(l.plain[:cap(l.plain)], l.packed)

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/spill"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -32,21 +33,21 @@ func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (count in
 
 // filterDeadLetters overwrites or deletes the files under a prefix that have erased records.
 func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
-	bucket, kept := x.Work().Bucket, spool{fs: x.FS, folder: x.Scratch}
-	defer kept.close()
+	bucket, kept := x.Work().Bucket, spill.File{FS: x.FS, Dir: x.Scratch}
+	defer kept.Close()
 	in, out := bufio.NewReaderSize(nil, deadBufferBytes), bufio.NewWriter(&kept)
 	return bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
-		kept.size = 0
+		kept.Reset()
 		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
 		switch _, err := x.copyDeadLetters(in, out); {
 		case err != nil:
 			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
-		case kept.size == info.Size:
+		case kept.Size() == info.Size:
 			return nil
-		case kept.size == 0:
+		case kept.Size() == 0:
 			return bucket.Delete(ctx, info.Key)
 		}
-		return bucket.Put(ctx, info.Key, kept.file, kept.size, objectstore.PutOptions{})
+		return bucket.Put(ctx, info.Key, &kept, kept.Size(), objectstore.PutOptions{})
 	})
 }
 

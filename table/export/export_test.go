@@ -20,6 +20,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/spill"
 )
 
 func same(t *testing.T, got, want any) {
@@ -158,7 +159,7 @@ func TestSixteenPartitionsKeepSixteenJobsBusy(t *testing.T) {
 func TestTwoThousandDaysInTurnAreSortedInBoundedMemory(t *testing.T) {
 	const days, each, memory = 2000, 10, 64 << 10
 	e := newWorld(t, 0).exporter(nil)
-	later := laterDays{spool: spool{fs: e.FS, folder: e.Scratch}, memoryBytes: memory}
+	later := laterDays{spool: spill.File{FS: e.FS, Dir: e.Scratch}, memoryBytes: memory}
 	for i := range int64(days * each) {
 		must(t, later.add(&columns.Record{Offset: i, Timestamp: i % days * millisPerDay, Value: fmt.Appendf(nil, "%100d", i)}))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/parquetfile"
+	"github.com/firnlog/firn/table/spill"
 	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -36,7 +37,7 @@ type job struct {
 	record     columns.Record
 	rows       *columns.Rows
 	writer     *parquetfile.Writer
-	file, dead spool
+	file, dead spill.File
 	later      laterDays
 	decoder    upsert.Decoder              // nil if values are used as they are
 	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
@@ -55,7 +56,7 @@ func newJob(e *Export, plan *Plan, decoder upsert.Decoder) (*job, error) {
 		return nil, err
 	}
 	schema, err := json.Marshal(plan.Columns)
-	empty := spool{fs: e.FS, folder: e.Scratch}
+	empty := spill.File{FS: e.FS, Dir: e.Scratch}
 	j := &job{
 		Export: e, plan: plan, columns: string(schema), byDay: plan.Layout.PartitionBy == ByDay, writer: writer,
 		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
@@ -68,9 +69,9 @@ func newJob(e *Export, plan *Plan, decoder upsert.Decoder) (*job, error) {
 }
 
 func (j *job) close() {
-	j.file.close()
-	j.dead.close()
-	j.later.spool.close()
+	j.file.Close()
+	j.dead.Close()
+	j.later.spool.Close()
 }
 
 // finish writes the files of a range and then its receipt, unless it has one.
@@ -217,9 +218,9 @@ func (j *job) endFile(ctx context.Context) error {
 // listFile adds the completed file of a table to the receipt, and returns its key. The key depends on the content: if
 // compaction has changed the range since another attempt, the manifest must not describe that attempt's file.
 func (j *job) listFile() (key string) {
-	key = fmt.Sprintf("%s%d-%d-%x-%08x.parquet", dataPrefix(j.plan.ID), j.at.Partition, j.at.From, j.file.size,
+	key = fmt.Sprintf("%s%d-%d-%x-%08x.parquet", dataPrefix(j.plan.ID), j.at.Partition, j.at.From, j.file.Size(),
 		j.checksum.Sum32())
-	file := datafile.Describe(j.writer.Stats(), j.Table.loaded.Storage.Path(key), j.file.size)
+	file := datafile.Describe(j.writer.Stats(), j.Table.loaded.Storage.Path(key), j.file.Size())
 	if j.byDay && j.day != noDay {
 		file.Day = new(int32(j.day))
 	}
@@ -227,13 +228,14 @@ func (j *job) listFile() (key string) {
 	return key
 }
 
-// publish puts a spool in its place and empties it. A file that an earlier attempt has put there stays: somebody may
-// have read it, and it may have records that the log has lost since.
-func (j *job) publish(ctx context.Context, key string, from *spool) error {
+// publish puts a scratch file in its place and empties it. A file that an earlier attempt has put there stays: somebody
+// may have read it, and it may have records that the log has lost since.
+func (j *job) publish(ctx context.Context, key string, from *spill.File) error {
 	info, err := j.Work().Bucket.Stat(ctx, key)
 	if errors.Is(err, objectstore.ErrNotFound) {
-		info.Size, err = from.size, j.Work().Bucket.Put(ctx, key, from.file, from.size, objectstore.PutOptions{})
+		info.Size, err = from.Size(), j.Work().Bucket.Put(ctx, key, from, from.Size(), objectstore.PutOptions{})
 	}
-	j.made.Sizes[key], from.size = info.Size, 0
+	j.made.Sizes[key] = info.Size
+	from.Reset()
 	return err
 }

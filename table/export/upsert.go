@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/spill"
 	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
 )
@@ -81,7 +82,7 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	if e.Watch != nil {
 		defer e.Watch()()
 	}
-	u := &upsertJob{job: job{Export: e, plan: plan, dead: spool{fs: e.FS, folder: e.Scratch}}}
+	u := &upsertJob{job: job{Export: e, plan: plan, dead: spill.File{FS: e.FS, Dir: e.Scratch}}}
 	defer u.close()
 	u.decoder = plan.decoder(ctx, schemas)
 	e.Progress.Planned.Add(sumBytes(plan.Ranges()))
