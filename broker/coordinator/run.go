@@ -85,9 +85,6 @@ func (s *Shard) serve(ctx context.Context, loaded func()) error {
 			return err
 		}
 		s.answer()
-		if err := s.takeReload(); err != nil {
-			return err
-		}
 		s.markIntact()
 		s.await(ctx)
 	}
@@ -118,21 +115,6 @@ func (s *Shard) forget() error {
 	}
 	s.resign()
 	return nil
-}
-
-// takeReload fails those that wait, if Reload was called, with its error.
-func (s *Shard) takeReload() error {
-	s.waiting.Lock()
-	err := s.reloaded
-	s.reloaded = nil
-	s.waiting.Unlock()
-	if err == nil {
-		return nil
-	}
-	for _, w := range s.takeWaiters(maxOffset) {
-		w.done(err)
-	}
-	return fmt.Errorf("%w: %w", errReload, err)
 }
 
 // await waits until there may be something to do.

@@ -329,27 +329,6 @@ func TestAShardThatFailsIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestAStateThatDoesNotAgreeIsLoadedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newHarness(t)
-		defer h.stop()
-		h.lead(1)
-		shard := h.find(kafka.None)
-		settled(t, h.write(shard, set("a", "1")), kafka.None)
-		shard.Lock()
-		shard.Reload(kafka.UnknownServerError)
-		if err := shard.Serving(); err == nil || shard.State != nil {
-			t.Errorf("it serves with %v", shard.State)
-		}
-		shard.Unlock()
-		synctest.Wait()
-		got := stateOf(h.find(kafka.None))
-		if loaded, _ := h.counts(); !slices.Equal(got, []string{"a=1"}) || loaded != 2 {
-			t.Errorf("loaded %d times, with %v", loaded, got)
-		}
-	})
-}
-
 // A node that stops has nobody wait for others, and answers what was appended.
 func TestADrainedRuntimeAnswersWhatWasAppended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

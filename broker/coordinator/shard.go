@@ -39,9 +39,8 @@ type Shard struct {
 
 	mu sync.Mutex // the coordinator's: see Lock
 
-	waiting  sync.Mutex // guards the fields below; a leaf
-	waiters  []waiter   // by the offset they wait for
-	reloaded error      // why Reload was called; nil if it was not
+	waiting sync.Mutex // guards the field below; a leaf
+	waiters []waiter   // by the offset they wait for
 }
 
 // waiter waits until the view has applied the journal up to an offset.
@@ -202,19 +201,6 @@ func (s *Shard) Await(end int64, done func(error)) {
 		return 1
 	})
 	s.waiters = slices.Insert(s.waiters, at, waiter{end, done})
-	s.waiting.Unlock()
-	s.wakeUp()
-}
-
-// Reload gives the state in memory up and loads it again from the view, with the lock held: for a coordinator whose
-// memory and journal do not agree any more. Who waits by Await is told err.
-func (s *Shard) Reload(err error) {
-	if s.status.Load() != serving {
-		return
-	}
-	s.setLost(failed)
-	s.waiting.Lock()
-	s.reloaded = err
 	s.waiting.Unlock()
 	s.wakeUp()
 }
