@@ -32,19 +32,17 @@ type Report struct {
 	LastBatch Fingerprint       // zero if the log is empty or its end is not committed
 
 	// The rest is known only while the partition is copied.
-	SourceEnd      int64         // the source's high watermark at the last contact, or -1
-	Verified       bool          // the source has confirmed in this leader epoch that the log does not diverge
-	CaughtUp       bool          // this leader has reached an end offset of the source at least once
-	SinceContact   time.Duration // since the source's last response, or since the copy began
-	Behind         time.Duration // since the log last had all records of the source; 0 if it has them
-	Bytes, Records int64         // copied by this leader
-	Truncated      int64         // offsets that were removed because the source had lost them
-	Skipped        int64         // offsets that the source deleted before they were copied
-	Throttled      time.Duration // the wait that the source's quota last asked for
-	Waiting        string        // why the copy makes no progress for now
-	Stop           string        // why the copy does not continue: one of the Stop constants of package image
-	Reason         string        // the details of Stop
-	Events         []Event       // the latest gaps and truncations
+	SourceEnd    int64         // the source's high watermark at the last contact, or -1
+	Verified     bool          // the source has confirmed in this leader epoch that the log does not diverge
+	CaughtUp     bool          // this leader has reached an end offset of the source at least once
+	SinceContact time.Duration // since the source's last response, or since the copy began
+	Behind       time.Duration // since the log last had all records of the source; 0 if it has them
+	Bytes        int64         // copied by this leader
+	Throttled    time.Duration // the wait that the source's quota last asked for
+	Waiting      string        // why the copy makes no progress for now
+	Stop         string        // why the copy does not continue: one of the Stop constants of package image
+	Reason       string        // the details of Stop
+	Events       []Event       // the latest gaps and truncations
 }
 
 // OpenTransaction is a transaction without a marker in a partition.

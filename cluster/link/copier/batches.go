@@ -9,12 +9,12 @@ import (
 
 // run describes the whole batches at the start of a response.
 type run struct {
-	size         int
-	records, end int64
-	epoch        kafka.LeaderEpoch // the highest
-	compacted    bool              // some offsets have no record
-	intact       int               // the size of the batches before the first such offset
-	err          error             // of what follows them, unless that is only cut off
+	size      int
+	end       int64
+	epoch     kafka.LeaderEpoch // the highest
+	compacted bool              // some offsets have no record
+	intact    int               // the size of the batches before the first such offset
+	err       error             // of what follows them, unless that is only cut off
 }
 
 // prepare describes batches that continue a log at an offset. Replication needs a leader epoch in every batch, so one
@@ -37,7 +37,6 @@ func prepare(records []byte, offset int64, latest kafka.LeaderEpoch) run {
 		if r.size += len(batch); !r.compacted {
 			r.intact = r.size
 		}
-		r.records += int64(batch.Count())
 	}
 	return r
 }

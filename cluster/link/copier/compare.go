@@ -211,7 +211,6 @@ func (s *stream) diverged(witnessed bool) error {
 // truncate returns the error with which the partition waits for its truncation, or stops.
 func (p *partition) truncate(offset int64, why string) error {
 	err := p.TruncateInNextEpoch(offset, func(removed int64) {
-		p.totals.truncated.Add(removed)
 		p.noteEvent(link.EventTruncated, p.Local.EndOffset(), p.Local.EndOffset()+removed)
 		p.task.truncated.Add(float64(removed))
 		p.task.logger.Warn("truncated a linked partition to match its source", "partition", p.TopicPartition().String(),

@@ -30,7 +30,7 @@ func stopf(code, format string, args ...any) *stopError {
 
 // totals are kept for as long as this broker leads a partition.
 type totals struct {
-	bytes, records, truncated, skipped atomic.Int64
+	bytes atomic.Int64
 
 	mu     sync.Mutex   // guards the field below; a leaf
 	events []link.Event // its elements never change

@@ -51,8 +51,7 @@ func (c *Copier) report(p *replica.Partition, flush bool) (link.Report, bool) {
 }
 
 func (p *partition) describe(r *link.Report) {
-	r.Bytes, r.Records = p.totals.bytes.Load(), p.totals.records.Load()
-	r.Truncated, r.Skipped = p.totals.truncated.Load(), p.totals.skipped.Load()
+	r.Bytes = p.totals.bytes.Load()
 	p.totals.mu.Lock()
 	r.Events = p.totals.events
 	p.totals.mu.Unlock()

@@ -204,7 +204,6 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	s.totals.records.Add(run.records)
 	s.totals.bytes.Add(int64(run.size))
 	s.task.bytes.Add(float64(run.size))
 	return run.size, run.err
@@ -218,7 +217,6 @@ func (s *stream) noteGap(end int64) {
 		s.mu.Unlock()
 	}
 	if s.from > end {
-		s.totals.skipped.Add(s.from - end)
 		s.noteEvent(link.EventGap, end, s.from)
 		s.task.logger.Warn("the source deleted records before they were copied", "partition", s.TopicPartition().String(),
 			"from", end, "to", s.from)

@@ -90,15 +90,6 @@ func callAt[R kmsg.Response](ctx context.Context, c *Client, broker kafka.Broker
 	return response, err
 }
 
-// Version returns the highest version of an API that a broker of the source supports, or -1.
-func (c *Client) Version(ctx context.Context, key int16) (version int16, err error) {
-	err = c.use(ctx, AnyBroker, func(line *Line) error {
-		version = line.Version(key)
-		return nil
-	})
-	return version, err
-}
-
 // use lends a connection to a function. If an idle connection turns out to be closed, it tries a new one.
 func (c *Client) use(ctx context.Context, broker kafka.BrokerID, do func(*Line) error) (err error) {
 	if err := ctx.Err(); err != nil {

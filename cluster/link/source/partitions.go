@@ -101,8 +101,6 @@ func (c *Client) EpochEnds(ctx context.Context, epochs map[kafka.TopicPartition]
 // Producer is an idempotent or transactional producer that a partition remembers.
 type Producer struct {
 	ID               int64
-	Epoch            int16
-	LastTimestamp    int64
 	TransactionStart int64 // the first offset of its open transaction, or -1
 }
 
@@ -123,8 +121,7 @@ func (c *Client) Producers(ctx context.Context, partitions []kafka.TopicPartitio
 			for _, p := range topic.Partitions {
 				one := result{Err: errorOf(p.ErrorCode)}
 				for _, a := range p.ActiveProducers {
-					one.Value = append(one.Value,
-						Producer{a.ProducerID, int16(a.ProducerEpoch), a.LastTimestamp, a.CurrentTxnStartOffset})
+					one.Value = append(one.Value, Producer{a.ProducerID, a.CurrentTxnStartOffset})
 				}
 				found[partition{Topic: topic.Topic, Partition: p.Partition}] = one
 			}

@@ -22,9 +22,8 @@ type Metadata struct {
 type Topic struct {
 	Name       string
 	ID         kafka.TopicID // zero before Kafka 2.8
-	Internal   bool
-	Link       string // the link through which a firn source itself copies the topic, until its promotion
-	LinkSource string // the cluster id of that link's source
+	Link       string        // the link through which a firn source itself copies the topic, until its promotion
+	LinkSource string        // the cluster id of that link's source
 	Err        error
 	Partitions []Partition // by index
 }
@@ -88,7 +87,7 @@ func (l *Line) metadata(ctx context.Context, topics []string) (*Metadata, error)
 	}
 	for i, t := range response.Topics {
 		topic := Topic{
-			Name: textOf(t.Topic), ID: t.TopicID, Internal: t.IsInternal, Err: errorOf(t.ErrorCode),
+			Name: textOf(t.Topic), ID: t.TopicID, Err: errorOf(t.ErrorCode),
 			Partitions: slices.Repeat([]Partition{{Leader: -1, LeaderEpoch: kafka.NoLeaderEpoch}}, len(t.Partitions)),
 		}
 		topic.Link, topic.LinkSource = brokerinfo.LinkIn(&t), brokerinfo.LinkSourceIn(&t)
