@@ -66,9 +66,7 @@ func New(options Options) *Manager {
 		Logger:         options.Logger, Registerer: options.Registerer, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Logs: options.Logs.Log, NewUploadID: options.NewUploadID,
 		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m}, Packer: options.Packer,
-		Events: upload.Events{
-			Uploaded: events.SegmentUploaded, Committed: events.SegmentCommitted, Failed: events.UploadFailed,
-		},
+		Events:   upload.Events{Failed: events.UploadFailed},
 		Interval: cfg.TaskInterval, Limits: cfg.Uploads,
 		Deadline: cfg.UploadDeadline, Reservation: cfg.Reservation, Shape: cfg.Shape,
 	})
@@ -107,8 +105,7 @@ func (m *Manager) SetConcurrency(reads int) { m.reader.SetConcurrency(reads) }
 // SetUploadLimits changes what uploads are held to.
 func (m *Manager) SetUploadLimits(limits upload.Limits) { m.uploader.SetLimits(limits) }
 
-// OnCommit takes the place of Events.SegmentCommitted, for a part that is made when the tier is there. It comes before
-// Run.
+// OnCommit sets the function that is called when an object has become part of a log. It comes before Run.
 func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command.SegmentEntry)) {
 	m.uploader.OnCommit(committed)
 }

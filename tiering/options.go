@@ -95,10 +95,6 @@ type Config struct {
 
 // Events are told of what the tier does; each func is optional and must not block.
 type Events struct {
-	// SegmentUploaded: the object is in the bucket and not yet part of the log.
-	SegmentUploaded func(tp kafka.TopicPartition, entry command.SegmentEntry)
-	// SegmentCommitted: the object is part of the log, so that local copies of it may go.
-	SegmentCommitted func(tp kafka.TopicPartition, entry command.SegmentEntry)
 	// UploadFailed: it will be tried again. The base offset is −1 if it was not about one segment.
 	UploadFailed func(tp kafka.TopicPartition, baseOffset int64, err error)
 	// ObjectDeleted: an object that no log referred to any more has been removed.

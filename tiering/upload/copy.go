@@ -144,9 +144,6 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 		switch {
 		case err == nil:
 			t.uploader.metrics.seconds.Observe(time.Since(begun).Seconds())
-			if t.options.Events.Uploaded != nil {
-				t.options.Events.Uploaded(t.partition.Name, entry)
-			}
 			return entry, nil
 		case ctx.Err() != nil || errors.Is(err, errFenced) || isLasting(err):
 			return entry, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err)

@@ -52,8 +52,6 @@ type Undo interface {
 
 // Events are told of what uploads do; each func is optional and must not block.
 type Events struct {
-	// Uploaded: the object is in the bucket and not yet part of the log.
-	Uploaded func(tp kafka.TopicPartition, entry command.SegmentEntry)
 	// Committed: the object is part of the log, so that local copies of it may go.
 	Committed func(tp kafka.TopicPartition, entry command.SegmentEntry)
 	// Failed: an upload will be tried again.
