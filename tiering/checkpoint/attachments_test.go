@@ -1,9 +1,6 @@
 package checkpoint
 
 import (
-	"encoding/hex"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 func TestTheShardOfAttachmentsKeepsItsEncoding(t *testing.T) {
@@ -22,17 +18,8 @@ func TestTheShardOfAttachmentsKeepsItsEncoding(t *testing.T) {
 			Origins: []kafka.UUID{{1}, {3}}, Partitions: 4, LeaderEpoch: 5,
 		}},
 	}}}
-	version := versionAt(command.Level6)
-	object := seal(segment.KindShard, version, want.append(nil, ours, version))
-	path, text := filepath.Join("testdata", "attachments.golden"), hex.EncodeToString(object)+"\n"
-	if *rewrite {
-		must(t, os.WriteFile(path, []byte(text), 0o644))
-	}
-	stored, err := os.ReadFile(path)
-	must(t, err)
-	got, err := parseShard(object, ours, want.shardID)
-	must(t, err)
-	if diff := cmp.Diff(want.attachments, got.attachments, cmpopts.EquateEmpty()); diff != "" || string(stored) != text {
-		t.Errorf("the encoding has changed, or reads back differently (-want +got):\n%s", diff)
+	got := checkGoldenShard(t, "attachments.golden", command.Level6, want)
+	if diff := cmp.Diff(want.attachments, got.attachments, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
 	}
 }

@@ -20,20 +20,30 @@ func TestTheShardOfDeletedTopicsKeepsItsEncoding(t *testing.T) {
 		Uploads: []image.LastUpload{{Done: true, Aborted: 2}, {Unsure: true}},
 		Groups:  []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Partition: 1, Offset: 2, Metadata: "m"}}}},
 	}}}
-	version := versionAt(command.Level3)
+	got := checkGoldenShard(t, "deleted.golden", command.Level3, want)
+	if diff := cmp.Diff(want.deleted, got.deleted); diff != "" {
+		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
+	}
+	if err := new(Checkpoint).join([]*shard{got}); err == nil {
+		t.Error("a checkpoint is read that lacks the deleted topic itself")
+	}
+}
+
+// checkGoldenShard compares a shard's encoding at a feature level with its golden file, and returns the decoded shard.
+func checkGoldenShard(t *testing.T, name string, level int16, want *shard) *shard {
+	t.Helper()
+	version := versionAt(level)
 	object := seal(segment.KindShard, version, want.append(nil, ours, version))
-	path, text := filepath.Join("testdata", "deleted.golden"), hex.EncodeToString(object)+"\n"
+	path, text := filepath.Join("testdata", name), hex.EncodeToString(object)+"\n"
 	if *rewrite {
 		must(t, os.WriteFile(path, []byte(text), 0o644))
 	}
 	stored, err := os.ReadFile(path)
 	must(t, err)
+	if string(stored) != text {
+		t.Errorf("the encoding differs from %s", path)
+	}
 	got, err := parseShard(object, ours, want.shardID)
 	must(t, err)
-	if diff := cmp.Diff(want.deleted, got.deleted); diff != "" || string(stored) != text {
-		t.Errorf("the encoding has changed, or reads back differently (-want +got):\n%s", diff)
-	}
-	if err := new(Checkpoint).join([]*shard{got}); err == nil {
-		t.Error("a checkpoint is read that lacks the deleted topic itself")
-	}
+	return got
 }

@@ -1,9 +1,6 @@
 package checkpoint
 
 import (
-	"encoding/hex"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,7 +8,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 func TestTheShardOfErasuresKeepsItsEncoding(t *testing.T) {
@@ -24,17 +20,8 @@ func TestTheShardOfErasuresKeepsItsEncoding(t *testing.T) {
 		Nodes: []image.ErasureNode{{ID: 15, Broker: true, Confirmed: image.ErasureConfirming, ConfirmedAt: 16}},
 		Table: "a.b", TableErased: true, TableRows: 17, Unreached: []string{"u"}, FinishedAt: 18,
 	}}}
-	version := versionAt(command.Level6)
-	object := seal(segment.KindShard, version, want.append(nil, ours, version))
-	path, text := filepath.Join("testdata", "erasures.golden"), hex.EncodeToString(object)+"\n"
-	if *rewrite {
-		must(t, os.WriteFile(path, []byte(text), 0o644))
-	}
-	stored, err := os.ReadFile(path)
-	must(t, err)
-	got, err := parseShard(object, ours, want.shardID)
-	must(t, err)
-	if diff := cmp.Diff(want.erasures, got.erasures); diff != "" || string(stored) != text {
-		t.Errorf("the encoding has changed, or reads back differently (-want +got):\n%s", diff)
+	got := checkGoldenShard(t, "erasures.golden", command.Level6, want)
+	if diff := cmp.Diff(want.erasures, got.erasures); diff != "" {
+		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
 	}
 }
