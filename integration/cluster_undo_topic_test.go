@@ -25,11 +25,7 @@ func besideUndoController(t *testing.T, body func(c *cluster)) {
 	settings := []string{
 		"firn.tier.gc.grace.ms=60000", "firn.tier.checkpoint.interval.ms=5000", "firn.tier.upload.deadline.ms=20000",
 	}
-	inCluster(t, 1, 0, settings, func(c *cluster) {
-		c.voters, c.brokers = []int{4}, []string{address(4)}
-		c.begin(1, 2, 3, 4)
-		body(c)
-	})
+	besideController(t, settings, body)
 }
 
 // deleteTopic deletes a topic and returns its id.
