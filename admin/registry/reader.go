@@ -164,13 +164,6 @@ func (r *Reader) Versions(ctx context.Context, subject string, deleted bool) ([]
 	})
 }
 
-// Subjects returns the sorted subjects with a prefix that the caller can read.
-func (r *Reader) Subjects(ctx context.Context, prefix string, deleted bool) ([]string, error) {
-	return query(ctx, r, func(state *registry.State) ([]string, error) {
-		return slices.DeleteFunc(state.Subjects(prefix, deleted), r.hides), nil
-	})
-}
-
 // Settings returns the compatibility level and the mode that apply to a subject, or to the registry for "".
 func (r *Reader) Settings(ctx context.Context, subject string) (level, mode string, err error) {
 	level, err = describe(ctx, r, subject, func(state *registry.State) (string, error) {

@@ -103,7 +103,6 @@ type Events struct {
 	SegmentRolled   func(tp kafka.TopicPartition, baseOffset int64)
 	RecoveryCut     func(cut RecoveryCut)
 	IndexRebuilt    func(segment string, reason error)
-	Flushed         func(tp kafka.TopicPartition, flushedOffset int64)
 	LogOffline      func(tp kafka.TopicPartition, err error)
 	LogDamaged      func(tp kafka.TopicPartition) // it serves, but for a segment
 	DirectoryFailed func(dir string, err error)

@@ -253,9 +253,6 @@ func (l *Log) finishFlush(work flushWork) error {
 	}
 	l.mu.Unlock()
 
-	if l.env.events.Flushed != nil {
-		l.env.events.Flushed(l.topicPartition, flushed)
-	}
 	if fn := l.onFlush.Load(); fn != nil {
 		(*fn)(flushed)
 	}

@@ -3,7 +3,6 @@ package storage
 import (
 	"fmt"
 	"io"
-	"runtime/debug"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -124,24 +123,6 @@ func noEOF(err error) error {
 
 func (r *SegmentReader) corrupt(reason error) error {
 	return &CorruptError{File: r.view.file.Name(), Position: r.position, Err: reason}
-}
-
-// Aborted lists the transactions whose abort markers are in the segment, in the order of the markers.
-func (r *SegmentReader) Aborted() ([]AbortedTransaction, error) {
-	aborted, err := r.aborted()
-	if err != nil {
-		return nil, r.log.readError(r.view.segment, err)
-	}
-	return aborted, nil
-}
-
-func (r *SegmentReader) aborted() (aborted []AbortedTransaction, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer recoverFault(&err)
-	if err := r.view.checkAborted(); err != nil {
-		return nil, err
-	}
-	return ParseTransactionIndex(r.view.aborted)
 }
 
 // Close gives the segment back. It is called once.

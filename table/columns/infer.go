@@ -117,9 +117,6 @@ func (s *shape) isMap() bool {
 	return len(s.names) > maxLeaves || len(s.names) > mapNames && s.named*mapSparseness < len(s.names)*s.seen[Struct]
 }
 
-// GiveNames names the columns that have no name after their fields, as Extend does. It does not name their children.
-func (s Schema) GiveNames() { giveNames(s, nil) }
-
 // giveNames names the columns that have no name. Names differ by more than case. Fields whose own name will do come
 // first, so that "id" stays id beside "_id".
 func giveNames(schema Schema, reserved []string) {

@@ -95,9 +95,6 @@ func (g *Group) topics() Topics { return g.cluster.Topics() }
 
 func (g *Group) intervals() Intervals { return g.cluster.Intervals(g.id) }
 
-// Epoch is the group's epoch, 0 before its first member.
-func (g *Group) Epoch() int32 { return g.epoch }
-
 // Summary describes the group as it is now.
 func (g *Group) Summary() machine.Summary {
 	return machine.Summary{

@@ -1,8 +1,6 @@
 package insync
 
 import (
-	"slices"
-
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -14,9 +12,4 @@ func (l *Ledger) InSync(yield func(id kafka.BrokerID, endOffset int64) bool) {
 			return
 		}
 	}
-}
-
-// Has tells whether a broker is one of the followers.
-func (l *Ledger) Has(broker kafka.BrokerID) bool {
-	return slices.ContainsFunc(l.followers, func(f follower) bool { return f.ID == broker })
 }

@@ -133,7 +133,6 @@ var (
 // benchReading is a measured reading under way.
 type benchReading struct {
 	request *benchConsumeRequest
-	stop    context.CancelCauseFunc
 	counts  []*readerCount
 	left    atomic.Int64 // records still wanted, if there is a limit
 	began   time.Time
@@ -163,7 +162,7 @@ func (r *benchConsumeRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) (
 	if err != nil {
 		return nil, err
 	}
-	b := &benchReading{request: r, stop: stop, began: time.Now()}
+	b := &benchReading{request: r, began: time.Now()}
 	b.left.Store(r.Limit)
 	for range shares {
 		b.counts = append(b.counts, &readerCount{})
