@@ -111,7 +111,7 @@ func TestTheMigrationGuideMovesASecuredCluster(t *testing.T) {
 		t.Errorf("the group continues at offset %s, want 1", got)
 	}
 	s.awaitOutput(t, "link status", "1 here")
-	next("1 here, 0 on both sides")
+	next("groups with offsets in this cluster: 0 used at the source, 1 here, 0 on both sides")
 	produced := s.produceWaiting(t, "orders", "moved\n")
 	next("No errors")
 	next("Promoted 1 topic: orders")

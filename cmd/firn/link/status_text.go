@@ -27,8 +27,9 @@ func (s *status) WriteText(w io.Writer) error {
 			line(w, "%s", summary(link))
 			line(w, "source: %s, cluster %s, last response %s", strings.Join(link.Options.From, ","), link.Source,
 				ago(link.ContactAt))
-			line(w, "groups: %d at the source, %d here, %d on both sides", len(groups(link, view.LinkGroupAtSource)),
-				len(groups(link, view.LinkGroupHere)), len(groups(link, view.LinkGroupOnBoth)))
+			line(w, "groups with offsets in this cluster: %d used at the source, %d here, %d on both sides",
+				len(groups(link, view.LinkGroupAtSource)), len(groups(link, view.LinkGroupHere)),
+				len(groups(link, view.LinkGroupOnBoth)))
 		}
 		if err := writeTopics(w, link.Topics); err != nil {
 			return err
