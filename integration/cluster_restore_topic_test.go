@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/record"
 )
 
 // intoAnotherNode runs a scenario in which node 4 has topic t and is lost. It is then a new cluster, which runs.
@@ -64,5 +67,30 @@ func TestAShareGroupOfARestoredTopicKeepsItsIsolationLevel(t *testing.T) {
 			t.Errorf("the group got %v", w.seen)
 		}
 		expectEqual(t, "the node's own setting", c.inspect(4).Image().GroupConfig("workers")["share.delivery.count.limit"], "7")
+	})
+}
+
+// Every cluster that the first release has created gave its first producer the id 0. That of the node is still running.
+func TestARestoredTopicTakesNoProducerOfTheNodeForAnOldOne(t *testing.T) {
+	send := func(c *cluster, producerID int64, value string) {
+		b := record.NewBuilder(record.BuilderOptions{ProducerID: producerID})
+		b.Append(time.Now().UnixMilli(), nil, []byte(value))
+		topic, _ := c.inspect(4).Image().Heading("t")
+		request := kmsg.NewPtrProduceRequest()
+		request.Topics = []kmsg.ProduceRequestTopic{{
+			Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}},
+		}}
+		c.answers(c.client().SeedBrokers()[0], request)
+	}
+	const ofOwnRange = 7 << 32
+	intoAnotherNode(t, func(c *cluster) {
+		send(c, 0, "old")
+		send(c, ofOwnRange, "retried")
+	}, func(c *cluster, options firn.RestoreOptions) {
+		c.addToNode(options)
+		send(c, ofOwnRange, "retried")
+		expectEqual(t, "the end after a retry", c.endOf("t", 0), 2)
+		send(c, 0, "new")
+		expectEqual(t, "the end after a new batch", c.endOf("t", 0), 3)
 	})
 }

@@ -272,6 +272,11 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 	if !topic.Tiered {
 		return r.createTopic(ctx, b, topic)
 	}
+	if link := r.plan.TopicLinks[topic.ID]; r.existing && (link == nil || link.Is(image.LinkOpen)) {
+		for i := range topic.Partitions {
+			topic.Partitions[i].Producers = withoutSharedIDs(topic.Partitions[i].Producers)
+		}
+	}
 	directories := b.ServingDirectories()
 	config := b.LogConfig(b.Meta.Image(), &image.Topic{Name: topic.Name, Configs: topic.Configs})
 	for first := 0; first < len(topic.Partitions); first += maxRestored {
@@ -297,6 +302,18 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 		}
 	}
 	return nil
+}
+
+// withoutSharedIDs removes the producers of range 0 from a snapshot. The node may have given their ids to producers of
+// its own, whose first batches would be acknowledged as retries and not stored. An open transaction must still end.
+func withoutSharedIDs(snapshot []byte) []byte {
+	entries, err := storage.ParseProducerSnapshot(snapshot)
+	if err != nil { // there is none
+		return snapshot
+	}
+	return storage.AppendProducerSnapshot(nil, slices.DeleteFunc(entries, func(e storage.SnapshotEntry) bool {
+		return image.ProducerIDRange(e.ProducerID) == 0 && e.TxnFirstOffset < 0
+	}))
 }
 
 // wantedReplicas is how many replicas a topic ought to have, if those are more than the one that it gets here.
