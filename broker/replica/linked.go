@@ -58,10 +58,12 @@ func (p *Partition) applyLink(previous, next *leadership) {
 }
 
 // mayDiscard reports whether a resumed partition has records from after its promotion that can still be removed. Only a
-// comparison shows whether the source has them too.
+// comparison shows whether the source has them too. A paused or stopped link makes none, and its copied records must
+// not wait for the bucket meanwhile.
 func (p *Partition) mayDiscard(state *leadership) bool {
 	cut, resumed := p.linkCut(state)
-	return resumed && state.onlySourceEpochs() && (state.tier == nil || state.tier.End <= cut.Offset) &&
+	compares := state.link.Is(image.LinkCopying) || state.link.Is(image.LinkSealed)
+	return resumed && compares && (state.tier == nil || state.tier.End <= cut.Offset) &&
 		p.log.EndOffset() > cut.Offset && p.log.LatestEpoch() >= cut.Epoch
 }
 

@@ -70,3 +70,23 @@ func TestDiscardedRecordsAreNotUploadedWhileTheSourceIsSlow(t *testing.T) {
 		w.awaitWords("0:a 1:b")
 	})
 }
+
+// The segment with the record to discard also has a copied one, which only the archive may still have.
+func TestAPauseBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=60000"}}, func(w *world) {
+		w.copyWords("a", keepHistory)
+		w.promote()
+		w.target.Write("t", 0, "own")
+		speedUp := rewrite(w, func(*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse) {
+			time.Sleep(15 * time.Second)
+		})
+		w.Must(w.resumeLink(link.Change{Discard: true}))
+		_, err := w.target.links().Pause(w.Ctx(), link.Change{Link: "old"})
+		w.Must(err)
+		speedUp()
+		time.Sleep(2 * time.Minute)
+		w.Equal("uploads", w.target.uploadedEnd(), 2)
+		w.Must(w.resumeLink(link.Change{}))
+		w.awaitCopyStop(image.StopDiverged, "already in tiered storage")
+	})
+}
