@@ -33,7 +33,14 @@ type dumpedFile struct {
 	snapshot   bool
 	start, end int64 // the offsets of the log that it covers
 	records    []scramRecord
+	announced  int64 // the end offset of its last batch
+	footer     bool  // of a snapshot
 }
+
+// errTruncated cannot be returned for a dump that ends between two batches of the log: nothing marks its end.
+var errTruncated = errors.New("it is truncated")
+
+func (f *dumpedFile) complete() bool { return f.footer || !f.snapshot && f.end >= f.announced }
 
 type scramRecord struct {
 	Type string
@@ -79,6 +86,9 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 	files := []*dumpedFile{file}
 	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, maxDumpLineBytes)
+	lines.Split(scanWholeLines)
+	batch := regexp.MustCompile(`^\s*baseOffset: \d+ lastOffset: (\d{1,18}) `)
+	named := false // a file, whose first line has not followed yet
 	for number := 1; lines.Scan(); number++ {
 		text := lines.Bytes()
 		match := start.FindSubmatch(text)
@@ -89,8 +99,14 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 			if bytes.Contains(text, []byte(setRecord)) {
 				return nil, fmt.Errorf("line %d has a SCRAM record without its offset", number)
 			}
+			if header := batch.FindSubmatch(text); header != nil {
+				last, _ := strconv.ParseInt(string(header[1]), 10, 64)
+				file.announced = last + 1
+			}
+			named = named || bytes.HasPrefix(text, []byte("Dumping "))
 			continue
 		}
+		named = false
 		offset, _ := strconv.ParseInt(string(match[2]), 10, 64) // 0 for the bootstrap snapshot
 		switch string(match[1]) {
 		case "|":
@@ -105,7 +121,20 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 		}
 		files = append(files, file)
 	}
+	if lines.Err() == nil && (named || slices.ContainsFunc(files, func(f *dumpedFile) bool { return !f.complete() })) {
+		return nil, errTruncated
+	}
 	return files, lines.Err()
+}
+
+// scanWholeLines is bufio.ScanLines, but a last line without a newline must end with a record's whole JSON.
+func scanWholeLines(data []byte, atEOF bool) (int, []byte, error) {
+	if atEOF && bytes.IndexByte(data, '\n') < 0 && bytes.IndexByte(data, 0) < 0 && len(bytes.TrimSpace(data)) > 0 {
+		if at := bytes.IndexByte(data, '{'); at < 0 || !json.Valid(data[at:]) {
+			return 0, nil, errTruncated
+		}
+	}
+	return bufio.ScanLines(data, atEOF)
 }
 
 // add takes the line of a record.
@@ -116,6 +145,7 @@ func (f *dumpedFile) add(offset int64, text []byte) error {
 		}
 		f.end = offset + 1
 	}
+	f.footer = bytes.Contains(text, []byte(" SnapshotFooter"))
 	_, payload, _ := bytes.Cut(text, []byte(" payload: "))
 	if !bytes.Contains(text, []byte(setRecord)) {
 		return nil
@@ -140,6 +170,9 @@ func replay(files []*dumpedFile) (map[access.CredentialID]scramRecord, error) {
 		if file.snapshot && file.end >= base.end {
 			base = file
 		}
+	}
+	if !slices.ContainsFunc(files, func(f *dumpedFile) bool { return !f.snapshot && f.end >= base.end }) {
+		return nil, fmt.Errorf("%w, or lacks the log after its snapshot", errTruncated)
 	}
 	slices.SortStableFunc(files, func(a, b *dumpedFile) int { return cmp.Compare(a.start, b.start) })
 	history, end := base.records, base.end

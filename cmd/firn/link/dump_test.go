@@ -22,6 +22,7 @@ func TestADumpYieldsTheCurrentUsers(t *testing.T) {
 	from := func(offset int) string {
 		return fmt.Sprintln("Log starting offset:", offset) + log[strings.Index(log, fmt.Sprintf("| offset: %d ", offset)):]
 	}
+	before := func(text string, offset int) string { return text[:strings.Index(text, fmt.Sprintf("| offset: %d ", offset))] }
 	filtered := func(text string) string {
 		return strings.Join(regexp.MustCompile(`.*SCRAM.*\n`).FindAllString(text, -1), "")
 	}
@@ -41,6 +42,13 @@ func TestADumpYieldsTheCurrentUsers(t *testing.T) {
 		"Latin-1":         {strings.ReplaceAll(dump, "ü", "\xfc"), "UTF-8"},
 		"ASCII locale":    {strings.ReplaceAll(dump, "ü", "?"), "LC_ALL"},
 		"the log itself":  {"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x5e", "binary file"},
+		"cut in a line":   {snapshot + before(log, 19) + "| offset: 19 CreateTime: 17", "truncated"},
+		"cut in a batch":  {before(log, 9), "truncated"},
+		"cut snapshot":    {log + snapshot[:strings.LastIndex(snapshot, "baseOffset")], "truncated"},
+		"cut at a file":   {log + "Dumping 00000000000000000023.log\n", "truncated"},
+		"only a snapshot": {snapshot, "truncated"},
+		"log ends early":  {snapshot + log[:strings.Index(log, "baseOffset: 15 ")], "truncated"},
+		"no last newline": {strings.TrimSpace(dump), current},
 		"empty":           {"", "no SCRAM users"},
 	} {
 		credentials, err := readDump(strings.NewReader(c.text))
