@@ -22,7 +22,9 @@ func TestADumpYieldsTheCurrentUsers(t *testing.T) {
 	from := func(offset int) string {
 		return fmt.Sprintln("Log starting offset:", offset) + log[strings.Index(log, fmt.Sprintf("| offset: %d ", offset)):]
 	}
-	before := func(text string, offset int) string { return text[:strings.Index(text, fmt.Sprintf("| offset: %d ", offset))] }
+	before := func(text string, offset int) string {
+		return text[:strings.Index(text, fmt.Sprintf("| offset: %d ", offset))]
+	}
 	filtered := func(text string) string {
 		return strings.Join(regexp.MustCompile(`.*SCRAM.*\n`).FindAllString(text, -1), "")
 	}
