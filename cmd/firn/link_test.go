@@ -199,11 +199,11 @@ func TestLinkedUsersLogInWithTheirKafkaPasswords(t *testing.T) {
 	expect(t, 0, "user add orders --mechanism SCRAM-SHA-512")
 	expect(t, 3, "link users old --dump dump", "büro SCRAM-SHA-512 added", "orders SCRAM-SHA-256 skipped")
 	login := s.properties("orders", "sasl.username=orders", "sasl.password=second")
+	former := s.properties("former", "sasl.username=orders", "sasl.mechanism=SCRAM-SHA-512")
 	expect(t, 4, "topic list"+login)
+	expect(t, 0, "topic list"+former)
 	expect(t, 0, "link users old --dump dump --replace", "büro SCRAM-SHA-512 unchanged", "orders SCRAM-SHA-256 added",
 		"orders SCRAM-SHA-512 deleted")
-	if listed := firn(t, "", "user", "list").out; regexp.MustCompile(`orders .*512`).MatchString(listed) {
-		t.Errorf("the replaced password is still valid:\n%s", listed)
-	}
+	expect(t, 4, "topic list"+former)
 	expect(t, 0, "topic list"+login)
 }
