@@ -145,6 +145,21 @@ func TestAManifestDescribesTheFileOfItsOwnAttempt(t *testing.T) {
 	same(t, w.rows(), []string{"0/1"})
 }
 
+func TestCompactionRemovesNoRowOfAnAppendedTableAndIsNoGap(t *testing.T) {
+	w := &keyedWorld{tableWorld: newTableWorld(t, 1)}
+	w.policy = Compaction{Compacts: true}
+	w.add(0, "exported and then compacted")
+	w.export()
+	for _, value := range []string{"compacted", "kept", "compacted", "kept"} {
+		w.add(0, value)
+	}
+	w.logs[0].batches = append(w.logs[0].batches[2:3], w.logs[0].batches[4])
+	for range 2 {
+		same(t, w.export().Gaps, []Range(nil))
+		same(t, w.rows(), []string{"0/0", "0/2", "0/4"})
+	}
+}
+
 // Each case starts with the snapshots 0: firn, 1: another engine, 2 and 3: firn, 4: another engine.
 func TestThePositionFollowsTheMainBranch(t *testing.T) {
 	for _, test := range []struct {
