@@ -122,7 +122,8 @@ func beyondLocalBytes(log *storage.Log, cfg *settings.TopicConfig) int64 {
 // skipOldRecords returns the first offset in [from, to] that may be within local.retention.ms.
 func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, error) {
 	limit := s.Config().EffectiveLocalRetentionMs()
-	if limit < 0 || from >= to {
+	// A leader whose log starts above the remote end cannot see the records in between.
+	if limit < 0 || from >= to || s.log.LocalLogStartOffset() > max(from, s.state.tier.End) {
 		return from, nil
 	}
 	horizon, end, local := max(0, s.log.NowMs()-limit), s.log.HighWatermark(), s.log.LocalLogStartOffset()
