@@ -123,9 +123,9 @@ func TestTierPackAndTheReadersOfPackedObjects(t *testing.T) {
 	}
 	readAll()
 	s.api(t, "tier pack flights --dry-run", 0, "flights: 2 objects with")
-	s.api(t, "tier pack flights --rate 10MiB", 0, "1 of 1 partitions, 1 objects packed")
+	s.api(t, "tier pack flights --rate 10MiB", 0, "1 of 1 partitions, 1 object packed")
 	s.api(t, "tier pack flights --dry-run", 0, "saves about 0 B (0%)")
-	s.api(t, "tier pack flights --stop", 0, "1 objects packed")
+	s.api(t, "tier pack flights --stop", 0, "1 object packed")
 	s.api(t, "tier status", 0, "OBJECTS BYTES PLAIN LOCAL")
 	readAll()
 
@@ -223,7 +223,7 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 		if _, err := node.Restore(t.Context(), restored.cfg, node.Dependencies{}, node.RestoreOptions{}); err != nil {
 			t.Fatalf("from a checkpoint at level %d: %v", checkpointLevel, err)
 		}
-		restored.started(t).api(t, "tier pack flights", 0, "1 objects packed")
+		restored.started(t).api(t, "tier pack flights", 0, "1 object packed")
 		if got := restored.ok(t, "", "consume flights"); got != lines {
 			t.Errorf("from a checkpoint at level %d: %d other bytes", checkpointLevel, len(got))
 		}

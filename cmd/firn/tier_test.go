@@ -95,11 +95,11 @@ other 0 0 0–0 0 0 B 0–5 0 B 0 B
 1 0 7 0 0 B - b.seg
 `},
 		{line: "tier ls nope", failed: "there is no topic nope"},
-		{line: "tier verify --status", want: `depth listing: 1 of 3 partitions, 9 objects, 0 B read, 1 findings
+		{line: "tier verify --status", want: `depth listing: 1 of 3 partitions, 9 objects, 0 B read, 1 finding
 FINDING TOPIC PARTITION START END KEY DETAIL
 missing 0 0 5 a.seg gone
 `},
-		{line: "tier verify flights --depth listing", failed: "1 objects failed verification"},
+		{line: "tier verify flights --depth listing", failed: "1 object failed verification"},
 		{line: "tier gc", want: `WAITING FOR ENTRIES
 grace period 4
 checkpoints 3

@@ -72,7 +72,7 @@ func packCommand() *cobra.Command {
 
 func describeEstimate(e *view.PackEstimate) string {
 	saved := e.Bytes - e.PackedBytes
-	return fmt.Sprintf("%s: %s objects with %s; packing saves about %s (%d%%)", e.Topic, cli.Decimal(e.Objects),
+	return fmt.Sprintf("%s: %s with %s; packing saves about %s (%d%%)", e.Topic, cli.Counted(int(e.Objects), "object"),
 		cli.ByteSize(e.Bytes), cli.ByteSize(saved), 100*saved/max(e.Bytes, 1))
 }
 
@@ -88,8 +88,8 @@ func (r *packResult) WriteText(w io.Writer) (err error) {
 func (p *packing) Busy() bool { return p.Running }
 
 func (p *packing) Progress() string {
-	text := fmt.Sprintf("%d of %d partitions, %d objects packed from %s to %s", p.Done, p.Partitions, p.Packed,
-		cli.ByteSize(p.BytesBefore), cli.ByteSize(p.BytesAfter))
+	text := fmt.Sprintf("%d of %d partitions, %s packed from %s to %s", p.Done, p.Partitions,
+		cli.Counted(int(p.Packed), "object"), cli.ByteSize(p.BytesBefore), cli.ByteSize(p.BytesAfter))
 	if p.NoGain > 0 {
 		text += fmt.Sprintf(", %d do not compress", p.NoGain)
 	}

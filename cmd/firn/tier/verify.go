@@ -83,8 +83,8 @@ func verifyCommand() *cobra.Command {
 func (v *verification) Busy() bool { return v.Running }
 
 func (v *verification) Progress() string {
-	text := fmt.Sprintf("%d of %d partitions, %d objects, %s read, %d findings", v.Verified, v.Partitions, v.Objects,
-		cli.ByteSize(v.Bytes), v.total())
+	text := fmt.Sprintf("%d of %d partitions, %s, %s read, %s", v.Verified, v.Partitions,
+		cli.Counted(int(v.Objects), "object"), cli.ByteSize(v.Bytes), cli.Counted(int(v.total()), "finding"))
 	if v.Error != "" {
 		text += "; waiting: " + v.Error
 	}
@@ -103,7 +103,7 @@ func (v *verification) failure() error {
 	case v.Error != "":
 		return errors.New(v.Error)
 	case v.total() > 0:
-		return fmt.Errorf("%d objects failed verification", v.total())
+		return fmt.Errorf("%s failed verification", cli.Counted(int(v.total()), "object"))
 	}
 	return nil
 }
