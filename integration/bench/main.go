@@ -273,11 +273,16 @@ func newBench(o options, out io.Writer) (*bench, error) {
 	}, nil
 }
 
-// describeCommit names the commit that is measured, and says if files differ from it.
+// describeCommit names the commit that is measured, and says if files differ from it. The docs do not count, because
+// they have the results of the rows before.
 func describeCommit(ctx context.Context) string {
-	output, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty", "--abbrev=10").Output()
+	output, err := exec.CommandContext(ctx, "git", "describe", "--always", "--abbrev=10").Output()
 	if err != nil {
 		return "no commit"
 	}
-	return strings.TrimSpace(string(output))
+	commit := strings.TrimSpace(string(output))
+	if exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs").Run() != nil {
+		commit += "-dirty"
+	}
+	return commit
 }
