@@ -55,11 +55,14 @@ func (r seenReplica) lineageStart() int64 {
 	return r.End
 }
 
-// lacks reports whether compaction has left no batch at an offset.
-func (r seenReplica) lacks(offset int64) bool {
+// firstKept returns the first offset, at or above the given one, that compaction has left in a batch.
+func (r seenReplica) firstKept(offset int64) int64 {
 	data, err := r.Batches(offset, r.End)
 	first, _, invalid := record.Next(data)
-	return err == nil && invalid == nil && first.BaseOffset() > offset
+	if err != nil || invalid != nil {
+		return offset
+	}
+	return max(offset, first.BaseOffset())
 }
 
 // compareLineage allows one difference in the copy of a compacted topic. Two leaders may copy the start of an epoch
@@ -72,8 +75,10 @@ func compareLineage(leader, r seenReplica, compactedCopy bool) error {
 			if leader.EpochAt(at) < r.EpochAt(at) {
 				older = leader
 			}
-			if compactedCopy && older.lacks(at) {
-				continue
+			if compactedCopy {
+				if at = older.firstKept(at); at >= to || leader.EpochAt(at) == r.EpochAt(at) {
+					continue
+				}
 			}
 			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, leader, leader.Epochs(), r,
 				r.Epochs())

@@ -221,7 +221,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		topic, _ := img.Heading(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
 		if !deleted && !unsaved && topic.Configs["remote.storage.enable"] != "false" {
-			a.expectRestoredLog(log, ends[log.name()], retainedFrom(img, log.id))
+			a.expectRestoredLog(log, ends[log.name()], a.retainedFrom(img, log, ends[log.name()].Start))
 		}
 	}
 	if b.configs != nil {
@@ -244,16 +244,23 @@ func (l restoredLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// retainedFrom returns the log start offset of a partition with a retention limit, and 0 for any other.
-func retainedFrom(img *image.Image, id kafka.TopicIDPartition) int64 {
-	topic, _ := img.HeadingByID(id.ID)
-	spec, found := img.PartitionByID(id)
+// retainedFrom returns the log start offset on a restored node, where retention may have run since the restore. Unless
+// the topic has retention.bytes, all records that it removed must have expired.
+func (a *actor) retainedFrom(img *image.Image, log remoteLog, restoredStart int64) int64 {
+	topic, _ := img.HeadingByID(log.id.ID)
+	spec, found := img.PartitionByID(log.id)
 	config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
-	// No run lasts as long as the default retention.
-	if l := limitsOf(&config); err != nil || !found || spec.Tier == nil || l.bytes < 0 && (l.ms < 0 || l.ms > 3600_000) {
+	if err != nil || !found || spec.Tier == nil {
 		return 0
 	}
-	return spec.Tier.ShownStart()
+	l, start := limitsOf(&config), spec.Tier.ShownStart()
+	for _, r := range log.records {
+		expired := l.ms >= 0 && r.timestamp <= time.Now().UnixMilli()-l.ms
+		if r.offset >= restoredStart && r.offset < start && l.bytes < 0 && !expired {
+			a.failf("%v starts at %d on the restored node, but its settings %+v keep %v", log.placed, start, l, r)
+		}
+	}
+	return start
 }
 
 // expectRestoredLog reads a partition from the restored node. It may have more than the manifest had, since the log
