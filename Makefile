@@ -271,7 +271,7 @@ breakages: ## break each rule of internal/breakage in turn, and check that the s
 	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))'
 
 .PHONY: invariants
-invariants: ## run the tests with expensive assertions enabled
+invariants: ## run the tests with released buffers overwritten, to detect a use after release
 	$(GO) test -tags invariants,integration -timeout 35m $(IN_PROCESS)
 
 FUZZER := $(CACHE)/fuzz/test

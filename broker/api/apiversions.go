@@ -24,12 +24,9 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	if err != nil {
 		return malformed(err)
 	}
-	if req.Version >= 3 {
-		if !isSoftwareName(request.ClientSoftwareName) || !isSoftwareName(request.ClientSoftwareVersion) {
-			resp.ErrorCode = int16(kafka.InvalidRequest)
-			return now(req, resp)
-		}
-		req.Conn.SetSoftware(wire.Software{Name: request.ClientSoftwareName, Version: request.ClientSoftwareVersion})
+	if req.Version >= 3 && (!isSoftwareName(request.ClientSoftwareName) || !isSoftwareName(request.ClientSoftwareVersion)) {
+		resp.ErrorCode = int16(kafka.InvalidRequest)
+		return now(req, resp)
 	}
 	if resp.ErrorCode = int16(h.checkDestination(request)); resp.ErrorCode != 0 {
 		return now(req, resp)

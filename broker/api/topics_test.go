@@ -42,9 +42,6 @@ func TestApiVersions(t *testing.T) {
 			}
 		}
 	}
-	if software := n.conn.Software(); software.Name != "apache-kafka-java" {
-		t.Errorf("software %+v is remembered", software)
-	}
 	for _, name := range []string{"", "-x", "x.", "a b", "ü"} {
 		req.ClientSoftwareName = name
 		if resp := ask[*kmsg.ApiVersionsResponse](n, req, 3); resp.ErrorCode != int16(kafka.InvalidRequest) {

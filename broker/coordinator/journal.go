@@ -19,12 +19,9 @@ type Producer struct {
 	Guard Guard
 }
 
-// Guard is the journal's proof that the transaction coordinator was asked about a transaction (KIP-890). NoGuard is
+// Guard is the journal's proof that the transaction coordinator was asked about a transaction (KIP-890). Zero is
 // that of a transaction which is open in the journal already.
 type Guard uint64
-
-// NoGuard proves nothing.
-const NoGuard Guard = 0
 
 // Bounds are the offsets of a journal: all are exclusive ends or inclusive starts, as everywhere.
 type Bounds struct {

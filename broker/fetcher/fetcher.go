@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Partition is a replica of this broker, as the fetcher needs it.
@@ -100,7 +101,7 @@ func New(options Options) *Fetcher {
 // SetThreads changes the number of connections to each leader.
 func (f *Fetcher) SetThreads(threads int) {
 	if f.threads.Swap(int32(threads)) != int32(threads) {
-		signal(f.rethread)
+		retry.Wake(f.rethread)
 	}
 }
 
@@ -194,11 +195,4 @@ func (f *Fetcher) worker(ctx context.Context, running *sync.WaitGroup, key worke
 		running.Go(func() { w.run(ctx) })
 	}
 	return w
-}
-
-func signal(to chan struct{}) {
-	select {
-	case to <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -144,7 +145,7 @@ func (w *world) lead(p *partition, by kafka.BrokerID, epoch kafka.LeaderEpoch) {
 	defer w.mu.Unlock()
 	p.next.Leader, p.next.Epoch = by, epoch
 	w.news = append(w.news, p)
-	signal(w.changed)
+	retry.Wake(w.changed)
 }
 
 func (w *world) open(_ context.Context, id kafka.BrokerID) (Line, error) {

@@ -243,7 +243,7 @@ const lengthPrefixSize = 4
 
 // handle runs one request and sees that its answer is sent, now or later.
 func (c *connection) handle(frame frame) error {
-	req := &wire.Request{Conn: c.info, Frame: frame.Buffer, ReceivedAt: c.frames.lastRead}
+	req := &wire.Request{Conn: c.info, ReceivedAt: c.frames.lastRead}
 	if err := wire.ParseHeaderInto(req, frame.Bytes(), c.clientID); err != nil {
 		c.frames.release(frame)
 		return err
@@ -266,7 +266,7 @@ func (c *connection) handle(frame frame) error {
 	}
 	pending.api.received(req, len(frame.Bytes()))
 	// The frame goes back before the answer is sent, so that a client that reads slowly does not hold it.
-	req.Body, req.Frame = nil, nil
+	req.Body = nil
 	c.frames.release(frame)
 	if err != nil {
 		c.server.answers.adjust(-taken)

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -303,25 +302,6 @@ func TestAPanicCostsOneConnectionAndNoOther(t *testing.T) {
 				t.Errorf("%v panics were counted", panics)
 			}
 		})
-	}
-}
-
-func TestSoftwareIsRememberedPerConnection(t *testing.T) {
-	server := start(t, network.TCP(), func(_ context.Context, req *wire.Request) wire.Reply {
-		if req.CorrelationID == 1 {
-			req.Conn.SetSoftware(wire.Software{Name: "client", Version: "1"})
-		}
-		return wire.Reply{Response: text(req, fmt.Sprint(req.Conn.Software(), req.ClientID, req.Conn.Listener))}
-	})
-	client, other := server.dial(), server.dial()
-	client.send(request(1), request(2))
-	other.send(request(3))
-	client.expect(1)
-	if body := client.expect(2); string(body) != "{client 1}cPLAINTEXT" {
-		t.Errorf("got %s", body)
-	}
-	if body := other.expect(3); string(body) != "{ }cPLAINTEXT" {
-		t.Errorf("got %s", body)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // flushWorkers is how many logs of one directory are flushed at once. The file system's journal and the disk take
@@ -57,7 +59,7 @@ func (c *committer) enqueue(r *residence) {
 	}
 	r.queue.ready = true
 	c.ready = append(c.ready, r)
-	signal(c.work)
+	retry.Wake(c.work)
 }
 
 // schedule has a log flushed at a deadline, unless that happens earlier anyway.
@@ -75,7 +77,7 @@ func (c *committer) schedule(r *residence, deadline time.Time) {
 		heap.Push(&c.due, r)
 	}
 	if c.due[0] == r {
-		signal(c.alarm)
+		retry.Wake(c.alarm)
 	}
 }
 
@@ -150,7 +152,7 @@ func (c *committer) take() *residence {
 	c.ready = c.ready[:len(c.ready)-1]
 	r.queue.ready, r.queue.flushing = false, true
 	if len(c.ready) > 0 {
-		signal(c.work)
+		retry.Wake(c.work)
 	}
 	return r
 }
@@ -162,13 +164,6 @@ func (c *committer) done(r *residence) {
 	if r.queue.again {
 		r.queue.again = false
 		c.enqueue(r)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default: // somebody has already been called
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // NewLog is a log that shall be there.
@@ -144,7 +145,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 	}
 	m.logs[tp] = l
 	if l.awaitsBucket() {
-		signal(m.env.recall)
+		retry.Wake(m.env.recall)
 	}
 	return l, nil
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Delete takes a log out of service at once and moves its folder aside; Run removes it after file.delete.delay.ms.
@@ -128,7 +129,7 @@ func (m *Manager) removeLater(folder string, delay time.Duration) {
 	m.mu.Lock()
 	m.removal = append(m.removal, removal{folder: folder, at: time.Now().Add(delay)})
 	m.mu.Unlock()
-	signal(m.changed)
+	retry.Wake(m.changed)
 }
 
 // forgetDurably deletes the state of a log whose folder is about to go. State that outlived the folder in a power loss

@@ -127,7 +127,7 @@ func (m *Manager) moveOf(id kafka.TopicIDPartition, tp kafka.TopicPartition) *mo
 	if mv == nil {
 		mv = &move{id: id, topicPartition: tp}
 		m.moves[id] = mv
-		signal(m.toMove)
+		retry.Wake(m.toMove)
 	}
 	return mv
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // MoveLogStart moves the log start offset forward, at most to the high watermark: DeleteRecords, retention and the
@@ -45,7 +47,7 @@ func (l *Log) RestoreLogStart() error {
 	l.publishStableBound(l.highWatermark.Load())
 	if moved && l.env.recalls {
 		l.lacksEpochs.Store(true)
-		signal(l.env.recall)
+		retry.Wake(l.env.recall)
 	}
 	l.mu.Unlock()
 	if !moved {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -191,7 +192,7 @@ func (l *Log) endCut() {
 	defer l.mu.Unlock()
 	l.cutting = false
 	if l.forgetful.Load() {
-		signal(l.env.recall)
+		retry.Wake(l.env.recall)
 	}
 }
 

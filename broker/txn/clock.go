@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // idleTime is how long an id without a transaction stays in memory, where alone its last epoch is known: the time in
@@ -32,7 +33,7 @@ func (a *alarm) set(at time.Time) {
 	}
 	a.mu.Unlock()
 	if nearer {
-		signal(a.earlier)
+		retry.Wake(a.earlier)
 	}
 }
 
@@ -229,7 +230,7 @@ func (u *unusedID) use(t Transaction, decide func(unused int64) Decision) Decisi
 	case d.Write:
 		u.id = NoProducer.ID
 	case u.id == NoProducer.ID:
-		signal(u.wanted)
+		retry.Wake(u.wanted)
 	}
 	return d
 }

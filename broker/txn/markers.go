@@ -40,7 +40,7 @@ func (q *jobs) add(j job) {
 	q.mu.Lock()
 	q.queued = append(q.queued, j)
 	q.mu.Unlock()
-	signal(q.ready)
+	retry.Wake(q.ready)
 }
 
 func (q *jobs) take() []job {
@@ -49,14 +49,6 @@ func (q *jobs) take() []job {
 	queued := q.queued
 	q.queued = nil
 	return queued
-}
-
-// signal leaves a token where there is none.
-func signal(tokens chan<- struct{}) {
-	select {
-	case tokens <- struct{}{}:
-	default:
-	}
 }
 
 // writeMarkers ends transactions until ctx ends. What is left then goes on after the next start. A transaction that

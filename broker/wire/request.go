@@ -13,11 +13,8 @@ type Request struct {
 	Version       int16
 	CorrelationID int32
 	ClientID      string // empty when the client sent none
-	// Body is what follows the header. It aliases the frame and is valid until the handler has returned; a handler that
-	// needs it longer (it should not) retains Frame.
+	// Body is what follows the header. It aliases the frame and is valid until the handler has returned.
 	Body []byte
-	// Frame holds the bytes behind Body; nil in tests that make a request by hand.
-	Frame *Buffer
 	// UnsupportedVersion is set for an ApiVersions request of a version above ours and for nothing else. Its header
 	// cannot be trusted past the correlation id, so Body and ClientID are empty. The handler must answer a body of
 	// version 0 with UNSUPPORTED_VERSION and exactly one entry, the range of ApiVersions, so that the client asks again.
@@ -48,7 +45,6 @@ type Conn struct {
 	// Misdirected are the latest requests, if all their partitions are led by other brokers; else nil.
 	Misdirected atomic.Pointer[Streak]
 
-	software    atomic.Pointer[Software]
 	principal   atomic.Pointer[string]
 	sessionEnds atomic.Pointer[time.Time]
 }
@@ -89,20 +85,6 @@ func (c *Conn) BeforeWait() {
 	if c.SendHeld != nil {
 		c.SendHeld()
 	}
-}
-
-// Software is what a client said about itself in ApiVersions v3 and later (KIP-511).
-type Software struct{ Name, Version string }
-
-// SetSoftware remembers what the client said about itself.
-func (c *Conn) SetSoftware(software Software) { c.software.Store(&software) }
-
-// Software returns what the client said about itself, or empty strings.
-func (c *Conn) Software() Software {
-	if known := c.software.Load(); known != nil {
-		return *known
-	}
-	return Software{}
 }
 
 // Reply is what a handler returns: an answer, or something to wait for that leads to an answer. Replies are written in

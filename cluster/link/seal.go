@@ -25,7 +25,7 @@ func (t *task) enter(ctx context.Context) (leave func(), err error) {
 	}
 	return func() {
 		if t.unseal(ctx) != nil {
-			signal(t.changed)
+			retry.Wake(t.changed)
 		}
 		t.turn.Leave()
 	}, nil

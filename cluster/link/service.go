@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -75,14 +76,7 @@ func New(options Options, controller rpc.Server) *Service {
 // Apply takes a change of the metadata. It returns at once.
 func (s *Service) Apply(_ *image.Image, delta image.Delta) {
 	if delta.Reset || delta.LinksChanged || delta.ControllerChanged {
-		signal(s.wake)
-	}
-}
-
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
+		retry.Wake(s.wake)
 	}
 }
 
@@ -100,7 +94,7 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 		}
 		for _, t := range wanted {
-			if signal(t.changed); running[t] == nil {
+			if retry.Wake(t.changed); running[t] == nil {
 				ctx, cancel := context.WithCancel(ctx)
 				running[t] = cancel
 				group.Go(func() { defer cancel(); t.runPolls(ctx) })

@@ -19,11 +19,3 @@ func Check(cond bool, format string, args ...any) {
 func Fail(format string, args ...any) {
 	panic(Violation{Message: fmt.Sprintf(format, args...)})
 }
-
-// Expensive runs a check that costs too much for production, such as a walk over all segments. It does nothing unless
-// the program was built with the tag "invariants".
-func Expensive(check func()) {
-	if Enabled {
-		check()
-	}
-}

@@ -28,22 +28,12 @@ func TestCheckPanicsOnlyWhereTheConditionIsFalse(t *testing.T) {
 	}
 }
 
-func TestExpensiveChecksRunUnderTheBuildTag(t *testing.T) {
-	err := violation(func() { Expensive(func() { Fail("found") }) })
-	if (err != nil) != Enabled {
-		t.Errorf("enabled %v, but panicked with %v", Enabled, err)
-	}
-}
-
 func TestHotPathsCanCheckWithoutAllocating(t *testing.T) {
 	end := int64(1 << 40)
 	allocs := testing.AllocsPerRun(100, func() {
 		end++
 		if end < 0 {
 			Fail("end %d", end)
-		}
-		if !Enabled {
-			Expensive(func() { Check(end > 0, "end %d", end) })
 		}
 	})
 	if allocs != 0 {

@@ -23,6 +23,14 @@ func SleepUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) erro
 	return nil
 }
 
+// Wake signals a channel of capacity 1 without blocking. Signals that have not been received yet count as one.
+func Wake(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
 // Backoff is a delay that starts at Min and doubles up to Max. It is not safe for concurrent use.
 type Backoff struct {
 	Min, Max time.Duration

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -101,20 +102,13 @@ func (r *Eraser) Apply(img *image.Image, delta image.Delta) {
 	if len(img.Erasures) == 0 || !changed && !slices.ContainsFunc(img.Erasures, isRunning) {
 		return
 	}
-	signal(r.needed)
+	retry.Wake(r.needed)
 	for _, l := range r.loops {
-		signal(l.wake)
+		retry.Wake(l.wake)
 	}
 }
 
 func isRunning(e *image.Erasure) bool { return e.Stage != image.ErasureDone }
-
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}
 
 // Run works on erasures until ctx ends.
 func (r *Eraser) Run(ctx context.Context) error {

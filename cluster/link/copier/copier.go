@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -75,7 +76,7 @@ func (c *Copier) Run(ctx context.Context) error {
 				taskCtx, t.stop = context.WithCancel(ctx)
 				running.Go(func() { t.run(taskCtx) })
 			}
-			if signal(t.wake); t.isEmpty() {
+			if retry.Wake(t.wake); t.isEmpty() {
 				t.stop()
 				delete(c.tasks, name)
 			}
@@ -126,13 +127,6 @@ func leaderCount(img *image.Image, link string) int {
 	}
 	delete(leaders, kafka.NoBroker)
 	return max(len(leaders), 1)
-}
-
-func signal(to chan struct{}) {
-	select {
-	case to <- struct{}{}:
-	default:
-	}
 }
 
 func later(a, b time.Time) time.Time {

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // The wait before a partition is compared with the source again doubles between these, until a fetch succeeds.
@@ -169,7 +170,7 @@ func (p *partition) fail(s *stream, err error) {
 				"suppressed", suppressed, "err", err)
 		}
 	}
-	signal(p.task.wake)
+	retry.Wake(p.task.wake)
 }
 
 // beginComparison reports whether the partition is due for a comparison, and else how long that takes at least.

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -232,7 +233,7 @@ func (s *stream) noteSource(response replica.Fetched) {
 		return
 	}
 	if response.LogStartOffset > 0 && (!s.verified || response.LogStartOffset > s.sourceStart) {
-		signal(s.task.startMoved)
+		retry.Wake(s.task.startMoved)
 	}
 	if !s.verified || s.targetAt.IsZero() {
 		s.target, s.targetAt = response.HighWatermark, now

@@ -154,7 +154,7 @@ func (t *task) tellFetcher(s *stream, begun bool) {
 		return
 	}
 	t.untold = append(t.untold, s)
-	signal(t.changed)
+	retry.Wake(t.changed)
 }
 
 func (t *task) takeUntold() []fetcher.Partition {

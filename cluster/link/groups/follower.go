@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -97,14 +98,7 @@ func (f *Follower) Apply(img *image.Image, delta image.Delta) {
 		}
 	}
 	f.hasTopics.Store(found)
-	signal(f.changed)
-}
-
-func signal(tokens chan struct{}) {
-	select {
-	case tokens <- struct{}{}:
-	default:
-	}
+	retry.Wake(f.changed)
 }
 
 // Run polls each link's source and runs the lookups, until ctx ends.
@@ -125,7 +119,7 @@ func (f *Follower) Run(ctx context.Context) error {
 				}
 			}
 			for state := range polled {
-				signal(state.wake) // the loop of a deleted link ends
+				retry.Wake(state.wake) // the loop of a deleted link ends
 			}
 			polled = current
 			f.mu.Lock()
