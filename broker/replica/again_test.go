@@ -62,3 +62,35 @@ func TestTheLostLogOfAnAddedReplicaBeginsAnewOnceTheBrokerIsRegistered(t *testin
 		}
 	}
 }
+
+func TestAPartitionWithoutALogCanBeReplacedOrDeleted(t *testing.T) {
+	for name, end := range map[string]func(m *Manager, img *image.Image){
+		"replaced": func(m *Manager, img *image.Image) {
+			m.follow(t, img.WithTopic(resumed(3, 2)))
+			m.openAgain()
+		},
+		"deleted": func(m *Manager, _ *image.Image) { m.removeTopic(resumed(2, 1)) },
+	} {
+		store := &mapStore{keys: map[string][]byte{}}
+		before := onDiskWith(t, Options{BrokerID: 1}, store)
+		appendAs(t, before, 1)
+		if err := before.options.Logs.Close(); err != nil {
+			t.Fatal(err)
+		}
+		m, img := onDiskWith(t, Options{BrokerID: 1}, store), image.Empty().WithTopic(resumed(2, 1))
+		p := m.follow(t, img)
+		if _, err := p.Log(); err == nil {
+			t.Fatalf("%s: the lost log is open", name)
+		}
+		if end(m, img); !p.state.Load().deleted {
+			t.Errorf("%s: the partition without a log is still in service", name)
+		}
+	}
+}
+
+// resumed is a topic on the brokers 1 and 2 that a link copies again after a promotion.
+func resumed(epoch kafka.LeaderEpoch, leader kafka.BrokerID) *image.Topic {
+	topic, _ := replicated(epoch, leader, 3-leader).Topic("t")
+	topic.Link = &image.TopicLink{Name: "old", State: image.LinkCopying, Cuts: []image.LinkCut{{}}}
+	return topic
+}
