@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -144,6 +145,36 @@ func TestAReplicaIsNotRepairedDuringABucketOutage(t *testing.T) {
 		m.RepairLocalStarts(t.Context(), p.id)
 		if p.resigns() != (remote.err == nil) {
 			t.Errorf("the bucket returns %v, and the replica resigns: %v", remote.err, p.resigns())
+		}
+	}
+}
+
+// oldRemote is a RemoteLog that has only old records.
+type oldRemote struct{ checkedRemote }
+
+func (*oldRemote) OffsetForTimestamp(context.Context, kafka.TopicIDPartition, int64) (
+	storage.TimestampOffset, bool, error,
+) {
+	return storage.TimestampOffset{}, false, nil
+}
+
+// The leader has an old record at offset 10. Only the follower has those from the remote end to there.
+func TestALeaderDoesNotTreatRecordsThatItCannotReadAsOld(t *testing.T) {
+	for remoteEnd, want := range map[int64]int64{5: 0, 10: 10} {
+		m := withGap(t)
+		m.options.Remote = &oldRemote{}
+		p := m.follow(t, emptied(2, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+			&image.TierState{End: remoteEnd, Segments: 1}))
+		wanted := &FetchPartition{
+			Offset: appendTo(t, p), CurrentLeaderEpoch: 2, LastFetchedEpoch: 2, LocalStart: LocalStart{Reported: true},
+		}
+		if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil || p.log.HighWatermark() != 11 {
+			t.Fatalf("the high watermark is %d: %v", p.log.HighWatermark(), err)
+		}
+		start, ready, err := m.PrepareEmptyTier(t.Context(), p.id)
+		if start != want || ready != (want > 0) || err != nil || p.log.LogStartOffset() != 0 || p.resigns() == ready {
+			t.Errorf("with the remote end at %d: start %d, ready %v, %v. The log starts at %d; the leader resigns: %v",
+				remoteEnd, start, ready, err, p.log.LogStartOffset(), p.resigns())
 		}
 	}
 }
