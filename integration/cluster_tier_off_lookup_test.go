@@ -1,0 +1,76 @@
+//go:build integration
+
+package integration
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// writeAt appends records with one timestamp to the topic "t", each in a batch of its own.
+func (c *cluster) writeAt(timestamp time.Time, first, count int) []*kgo.Record {
+	client, sent := c.client(), numbered("t", 0, first, count, 100)
+	defer client.Close()
+	for _, record := range sent {
+		record.Timestamp = timestamp
+		c.produce(client, record)
+	}
+	return sent
+}
+
+// leadByANewReplica moves the topic "t" from broker 1, which keeps its whole log, to the brokers 3, 2 and 1.
+func (c *cluster) leadByANewReplica(remoteEnd int64) {
+	c.t.Helper()
+	c.sleep(30 * time.Second)
+	c.moveReplicas("t", 0, 3, 2, 1)
+	c.inSync("t")
+	c.sleep(6 * time.Minute) // the preferred replica leads
+	if starts := c.localStarts(); c.leaderOf("t", 0) != 3 || starts[0] != 0 || starts[2] < remoteEnd {
+		c.t.Fatalf("broker %d leads, and the local logs start at %v", c.leaderOf("t", 0), starts)
+	}
+}
+
+// recentBetweenOld leaves recent records at the offsets 50 to 199, which the leader has to look up in the bucket.
+func (c *cluster) recentBetweenOld() []*kgo.Record {
+	c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+	old := time.Now().Add(-2 * time.Hour)
+	sent := slices.Concat(c.writeAt(old, 0, 50), c.writeAt(time.Now(), 50, 150), c.writeAt(old, 200, 200))
+	c.leadByANewReplica(200)
+	return sent
+}
+
+func TestDisablingTieredStorageWaitsForTheBucketAndReportsNoFailedUpload(t *testing.T) {
+	for _, fault := range []objectstore.Fault{objectstore.Refuse(), objectstore.Stall()} {
+		t.Run(fault.String(), func(t *testing.T) {
+			inCluster(t, 1, 0, nil, func(c *cluster) {
+				logs := c.keepLogs()
+				c.voters, c.brokers = []int{4}, []string{address(4)}
+				c.begin(1, 2, 3, 4)
+				sent := c.recentBetweenOld()
+				c.breakBucket(&fault)
+				logs.take()
+				c.disableTier()
+				c.sleep(2 * time.Minute)
+				_, warnings := logs.take()
+				start := c.offsetAt("t", 0, earliest)
+				c.breakBucket(nil)
+				c.sleep(2 * time.Minute)
+				c.inSync("t")
+				expectEqual(t, "the log start offset during the outage", start, 0)
+				expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{50, 50, 50})
+				expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+				expectSame(t, c.read("t", 0, 50), sent[50:])
+				if text := strings.Join(warnings, ""); strings.Contains(text, "failed to upload segments") ||
+					!strings.Contains(text, "cannot disable tiered storage") {
+					t.Errorf("the warnings are:\n%s", text)
+				}
+			})
+		})
+	}
+}
