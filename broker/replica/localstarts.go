@@ -19,7 +19,7 @@ import (
 type localStarts struct {
 	of     map[kafka.BrokerID]LocalStart // of the followers that have fetched in this leader epoch
 	chosen []kafka.BrokerID              // at most one: it is re-replicated next, which ends the leader epoch
-	warned bool
+	warned string                        // the last warning
 }
 
 func (l *localStarts) note(follower kafka.BrokerID, start LocalStart) {
@@ -80,7 +80,10 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 	if s.state.tier.Segments > 0 && highest > start {
 		start = max(start, min(highest, beyondLocalBytes(s.log, s.Config())))
 		if start, err = s.skipOldRecords(ctx, start, highest); err != nil {
-			return 0, false, err
+			if ctx.Err() == nil {
+				s.warn("cannot disable tiered storage until the records are readable", start, "err", err)
+			}
+			return 0, false, nil
 		}
 	}
 	if highest <= start {
@@ -195,12 +198,12 @@ func (s survey) choose(replica kafka.BrokerID) kafka.BrokerID {
 	return followers.local.chosen[0]
 }
 
-// warn logs once for each leader epoch.
+// warn logs a message, unless it was the last one in this leader epoch.
 func (s survey) warn(message string, from int64, attrs ...any) {
 	followers := s.state.followers
 	followers.mu.Lock()
-	warned := followers.local.warned
-	followers.local.warned = true
+	warned := followers.local.warned == message
+	followers.local.warned = message
 	followers.mu.Unlock()
 	if !warned {
 		s.manager.options.Logger.With(attrs...).Warn(message, "partition", s.topicPartition.String(),
