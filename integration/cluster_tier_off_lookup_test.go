@@ -74,3 +74,20 @@ func TestDisablingTieredStorageWaitsForTheBucketAndReportsNoFailedUpload(t *test
 		})
 	}
 }
+
+func TestEnablingTieredStorageAgainDuringASlowLookupRemovesNoRecords(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		sent := c.recentBetweenOld()
+		await := c.holdUp(3, objectstore.On(objectstore.OpGet), 8*time.Second)
+		c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		await()
+		c.configure(1, "t", "remote.storage.enable=true")
+		c.sleep(time.Second)
+		expectEqual(t, "the log start offset once it is enabled", c.offsetAt("t", 0, earliest), 0)
+		c.sleep(time.Minute)
+		if start := c.offsetAt("t", 0, earliest); start != 0 {
+			t.Fatalf("a minute later the log starts at %d", start)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
