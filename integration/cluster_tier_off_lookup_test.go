@@ -91,3 +91,18 @@ func TestEnablingTieredStorageAgainDuringASlowLookupRemovesNoRecords(t *testing.
 		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }
+
+// Local retention counts the age of such records from their append.
+func TestRecentRecordsWithoutTimestampsStayWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent := c.writeAt(time.UnixMilli(-1), 0, 300)
+		c.leadByANewReplica(1)
+		c.disableTier()
+		c.inSync("t")
+		if starts, remote := c.localStarts(), c.offsetAt("t", 0, latestTiered); starts != [3]int64{} || remote >= 0 {
+			t.Fatalf("the local logs start at %v, and the last remote offset is %d", starts, remote)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
