@@ -134,6 +134,11 @@ func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, erro
 	if found {
 		end = first.Offset
 	}
+	for _, segment := range s.log.Segments() { // without timestamps, retention uses the time of the last append
+		if at := segment.LastAppendedAt; segment.Size > 0 && segment.MaxTimestamp < 0 && (at < 0 || at >= horizon) {
+			end = min(end, segment.BaseOffset)
+		}
+	}
 	if err != nil || end <= local {
 		return from, err
 	}
