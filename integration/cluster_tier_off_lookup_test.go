@@ -106,3 +106,22 @@ func TestRecentRecordsWithoutTimestampsStayWhenTieredStorageIsDisabled(t *testin
 		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }
+
+func TestDisablingTieredStorageEndsIfTheFirstRecentRecordIsInsideABatch(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		old, sent := time.Now().Add(-2*time.Hour), numbered("t", 0, 0, 20, 100)
+		for _, record := range sent[:10] {
+			record.Timestamp = old
+		}
+		c.produce(c.client(kgo.ProducerLinger(time.Second)), sent...)
+		sent = append(sent, c.writeAt(old, 20, 300)...)
+		c.leadByANewReplica(20)
+		c.disableTier()
+		c.inSync("t")
+		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{10, 10, 10})
+		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+		c.stop(1)
+		expectSame(t, c.read("t", 0, 10), sent[10:])
+	})
+}
