@@ -90,3 +90,20 @@ func TestAPauseBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
 		w.awaitCopyStop(image.StopDiverged, "already in tiered storage")
 	})
 }
+
+// The link stays in the state copying when one of its partitions stops.
+func TestAPartitionThatStopsBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
+	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=60000"}}, func(w *world) {
+		w.copyWords("a", keepHistory)
+		w.promote()
+		w.target.Write("t", 0, "own")
+		speedUp := rewrite(w, func(*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse) {
+			time.Sleep(15 * time.Second)
+		})
+		w.Must(w.resumeLink(link.Change{Discard: true}), w.target.Alter("t", "firn.hold", "true"))
+		speedUp()
+		w.awaitCopyStop(image.StopDiverged, "legal hold")
+		time.Sleep(10 * time.Minute)
+		w.Equal("uploads", w.target.uploadedEnd(), 2)
+	})
+}
