@@ -68,6 +68,13 @@ func (c Copy) SetSourceEnd(end *storage.EpochEndOffset) {
 	}
 }
 
+// ReleaseUploads ends the hold of a resumed partition that makes no further comparison in this leader epoch.
+func (c Copy) ReleaseUploads() {
+	if c.CheckLeader(c.Epoch) == nil {
+		c.log.HoldUploads(false)
+	}
+}
+
 // LastCut returns the result of the partition's last promotion, if it was resumed after one.
 func (c Copy) LastCut() (image.LinkCut, bool) { return c.linkCut(c.state.Load()) }
 

@@ -158,6 +158,7 @@ func (p *partition) fail(s *stream, err error) {
 	p.comparing = false
 	if errors.As(err, &p.stopped) {
 		p.waiting = ""
+		p.ReleaseUploads()
 		p.task.logger.Error("stopped copying a linked partition", "partition", p.TopicPartition().String(), "err", err)
 		return
 	}
