@@ -1,6 +1,7 @@
 package link
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -60,6 +61,25 @@ func TestADumpYieldsTheCurrentUsers(t *testing.T) {
 		}
 		if got := fmt.Sprint(users, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// The bootstrap snapshot is dumped first, and has the passwords with which the cluster was formatted.
+func TestADumpThatEndsAfterTheBootstrapSnapshotIsRejected(t *testing.T) {
+	data, err := os.ReadFile("testdata/kafka-4.4-metadata.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, rest, _ := strings.Cut(string(data), "Dumping 00000000000000000018")
+	bootstrap := "Dumping 00000000000000000000-0000000000.checkpoint\nKRaft bootstrap snapshot\n" +
+		rest[strings.Index(rest, "baseOffset"):]
+	if users, err := readDump(strings.NewReader(bootstrap + log)); err != nil || len(users) != 2 {
+		t.Errorf("the whole dump has %d users: %v", len(users), err)
+	}
+	for _, text := range []string{bootstrap, bootstrap + log[:strings.Index(log, "baseOffset")]} {
+		if users, err := readDump(strings.NewReader(text)); !errors.Is(err, errTruncated) {
+			t.Errorf("a dump without records of the log has %d users: %v", len(users), err)
 		}
 	}
 }
