@@ -171,7 +171,9 @@ func replay(files []*dumpedFile) (map[access.CredentialID]scramRecord, error) {
 			base = file
 		}
 	}
-	if !slices.ContainsFunc(files, func(f *dumpedFile) bool { return !f.snapshot && f.end >= base.end }) {
+	needed := max(base.end, 1) // the bootstrap snapshot ends at 0, where an absent log does too
+	continues := func(f *dumpedFile) bool { return !f.snapshot && f.end >= needed }
+	if base.snapshot && !slices.ContainsFunc(files, continues) {
 		return nil, fmt.Errorf("%w, or lacks the log after its snapshot", errTruncated)
 	}
 	slices.SortStableFunc(files, func(a, b *dumpedFile) int { return cmp.Compare(a.start, b.start) })
