@@ -83,3 +83,15 @@ func TestADumpThatEndsAfterTheBootstrapSnapshotIsRejected(t *testing.T) {
 		}
 	}
 }
+
+// The pattern 0* also selects the indexes of the segments.
+func TestACompleteDumpMayEndWithAnIndexFile(t *testing.T) {
+	data, err := os.ReadFile("testdata/kafka-4.4-metadata.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const index = "Dumping 00000000000000000000.timeindex\ntimestamp: 1798373883264 offset: 22\n"
+	if users, err := readDump(strings.NewReader(string(data) + index)); err != nil || len(users) != 2 {
+		t.Errorf("got %d users: %v", len(users), err)
+	}
+}
