@@ -88,6 +88,7 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 	lines.Buffer(nil, maxDumpLineBytes)
 	lines.Split(scanWholeLines)
 	batch := regexp.MustCompile(`^\s*baseOffset: \d+ lastOffset: (\d{1,18}) `)
+	heading := regexp.MustCompile(`^Dumping .*\.(?:log|checkpoint)\s*$`)
 	named := false // a file, whose first line has not followed yet
 	for number := 1; lines.Scan(); number++ {
 		text := lines.Bytes()
@@ -103,7 +104,7 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 				last, _ := strconv.ParseInt(string(header[1]), 10, 64)
 				file.announced = last + 1
 			}
-			named = named || bytes.HasPrefix(text, []byte("Dumping "))
+			named = named || heading.Match(text)
 			continue
 		}
 		named = false
