@@ -125,3 +125,18 @@ func TestDisablingTieredStorageEndsIfTheFirstRecentRecordIsInsideABatch(t *testi
 		expectSame(t, c.read("t", 0, 10), sent[10:])
 	})
 }
+
+// The leader has only the backfill on its disk, and a lookup by timestamp finds nothing in the bucket.
+func TestRecordsWithoutTimestampsBeforeABackfillStayWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent := append(c.writeAt(time.UnixMilli(-1), 0, 200), c.writeAt(time.Now().Add(-2*time.Hour), 200, 200)...)
+		c.leadByANewReplica(200)
+		c.disableTier()
+		c.inSync("t")
+		if starts := c.localStarts(); starts != [3]int64{} {
+			t.Fatalf("the local logs start at %v", starts)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
