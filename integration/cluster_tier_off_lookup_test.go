@@ -1,0 +1,142 @@
+//go:build integration
+
+package integration
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// writeAt appends records with one timestamp to the topic "t", each in a batch of its own.
+func (c *cluster) writeAt(timestamp time.Time, first, count int) []*kgo.Record {
+	client, sent := c.client(), numbered("t", 0, first, count, 100)
+	defer client.Close()
+	for _, record := range sent {
+		record.Timestamp = timestamp
+		c.produce(client, record)
+	}
+	return sent
+}
+
+// leadByANewReplica moves the topic "t" from broker 1, which keeps its whole log, to the brokers 3, 2 and 1.
+func (c *cluster) leadByANewReplica(remoteEnd int64) {
+	c.t.Helper()
+	c.sleep(30 * time.Second)
+	c.moveReplicas("t", 0, 3, 2, 1)
+	c.inSync("t")
+	c.sleep(6 * time.Minute) // the preferred replica leads
+	if starts := c.localStarts(); c.leaderOf("t", 0) != 3 || starts[0] != 0 || starts[2] < remoteEnd {
+		c.t.Fatalf("broker %d leads, and the local logs start at %v", c.leaderOf("t", 0), starts)
+	}
+}
+
+// recentBetweenOld leaves recent records at the offsets 50 to 199, which the leader has to look up in the bucket.
+func (c *cluster) recentBetweenOld() []*kgo.Record {
+	c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+	old := time.Now().Add(-2 * time.Hour)
+	sent := slices.Concat(c.writeAt(old, 0, 50), c.writeAt(time.Now(), 50, 150), c.writeAt(old, 200, 200))
+	c.leadByANewReplica(200)
+	return sent
+}
+
+func TestDisablingTieredStorageWaitsForTheBucketAndReportsNoFailedUpload(t *testing.T) {
+	for _, fault := range []objectstore.Fault{objectstore.Refuse(), objectstore.Stall()} {
+		t.Run(fault.String(), func(t *testing.T) {
+			inCluster(t, 1, 0, nil, func(c *cluster) {
+				logs := c.keepLogs()
+				c.voters, c.brokers = []int{4}, []string{address(4)}
+				c.begin(1, 2, 3, 4)
+				sent := c.recentBetweenOld()
+				c.breakBucket(&fault)
+				logs.take()
+				c.disableTier()
+				c.sleep(2 * time.Minute)
+				_, warnings := logs.take()
+				start := c.offsetAt("t", 0, earliest)
+				c.breakBucket(nil)
+				c.sleep(2 * time.Minute)
+				c.inSync("t")
+				expectEqual(t, "the log start offset during the outage", start, 0)
+				expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{50, 50, 50})
+				expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+				expectSame(t, c.read("t", 0, 50), sent[50:])
+				if text := strings.Join(warnings, ""); strings.Contains(text, "failed to upload segments") ||
+					!strings.Contains(text, "cannot disable tiered storage") {
+					t.Errorf("the warnings are:\n%s", text)
+				}
+			})
+		})
+	}
+}
+
+func TestEnablingTieredStorageAgainDuringASlowLookupRemovesNoRecords(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		sent := c.recentBetweenOld()
+		await := c.holdUp(3, objectstore.On(objectstore.OpGet), 8*time.Second)
+		c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		await()
+		c.configure(1, "t", "remote.storage.enable=true")
+		c.sleep(time.Second)
+		expectEqual(t, "the log start offset once it is enabled", c.offsetAt("t", 0, earliest), 0)
+		c.sleep(time.Minute)
+		if start := c.offsetAt("t", 0, earliest); start != 0 {
+			t.Fatalf("a minute later the log starts at %d", start)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
+
+// Local retention counts the age of such records from their append.
+func TestRecentRecordsWithoutTimestampsStayWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent := c.writeAt(time.UnixMilli(-1), 0, 300)
+		c.leadByANewReplica(1)
+		c.disableTier()
+		c.inSync("t")
+		if starts, remote := c.localStarts(), c.offsetAt("t", 0, latestTiered); starts != [3]int64{} || remote >= 0 {
+			t.Fatalf("the local logs start at %v, and the last remote offset is %d", starts, remote)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
+
+func TestDisablingTieredStorageEndsIfTheFirstRecentRecordIsInsideABatch(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		old, sent := time.Now().Add(-2*time.Hour), numbered("t", 0, 0, 20, 100)
+		for _, record := range sent[:10] {
+			record.Timestamp = old
+		}
+		c.produce(c.client(kgo.ProducerLinger(time.Second)), sent...)
+		sent = append(sent, c.writeAt(old, 20, 300)...)
+		c.leadByANewReplica(20)
+		c.disableTier()
+		c.inSync("t")
+		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{10, 10, 10})
+		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+		c.stop(1)
+		expectSame(t, c.read("t", 0, 10), sent[10:])
+	})
+}
+
+// The leader has only the backfill on its disk, and a lookup by timestamp finds nothing in the bucket.
+func TestRecordsWithoutTimestampsBeforeABackfillStayWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent := append(c.writeAt(time.UnixMilli(-1), 0, 200), c.writeAt(time.Now().Add(-2*time.Hour), 200, 200)...)
+		c.leadByANewReplica(200)
+		c.disableTier()
+		c.inSync("t")
+		if starts := c.localStarts(); starts != [3]int64{} {
+			t.Fatalf("the local logs start at %v", starts)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
