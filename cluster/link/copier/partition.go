@@ -143,7 +143,10 @@ func (p *partition) noteIdle() {
 	}
 	contact, _ := s.broker.state()
 	p.contact = later(p.contact, contact)
-	if s.verified && p.Local.EndOffset() >= p.sourceEnd {
+	if end := p.Local.EndOffset(); s.verified && end >= p.sourceEnd {
+		if p.caughtUp.IsZero() { // between an append and noteCopied
+			p.historyEnd = end
+		}
 		p.caughtUp = later(p.caughtUp, contact)
 	}
 }
