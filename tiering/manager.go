@@ -167,6 +167,13 @@ func (m *Manager) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartit
 	return m.reader.OffsetForTimestamp(ctx, tp, timestamp)
 }
 
+// FirstWithoutTimestamps implements replica.RemoteLog.
+func (m *Manager) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (
+	int64, error,
+) {
+	return m.reader.FirstWithoutTimestamps(ctx, tp, from, to, since)
+}
+
 // MaxTimestamp implements replica.RemoteLog.
 func (m *Manager) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
 	return m.reader.MaxTimestamp(ctx, tp)

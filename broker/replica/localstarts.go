@@ -144,10 +144,15 @@ func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, erro
 	}
 	// Timestamps may decrease, so old records on this disk say nothing about those before them.
 	if from < local {
-		if first, found, err = s.manager.options.Remote.OffsetForTimestamp(ctx, s.id, horizon); err != nil {
-			return from, fmt.Errorf("find the records of %s within local retention: %w", s.topicPartition, err)
-		} else if found {
+		remote := s.manager.options.Remote
+		if first, found, err = remote.OffsetForTimestamp(ctx, s.id, horizon); found {
 			end = min(end, first.Offset)
+		}
+		if err == nil && from < end {
+			end, err = remote.FirstWithoutTimestamps(ctx, s.id, from, end, horizon)
+		}
+		if err != nil {
+			return from, fmt.Errorf("find the records of %s within local retention: %w", s.topicPartition, err)
 		}
 	}
 	return max(from, min(to, end)), nil

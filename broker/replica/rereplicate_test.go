@@ -158,6 +158,10 @@ func (*oldRemote) OffsetForTimestamp(context.Context, kafka.TopicIDPartition, in
 	return storage.TimestampOffset{}, false, nil
 }
 
+func (*oldRemote) FirstWithoutTimestamps(_ context.Context, _ kafka.TopicIDPartition, _, to, _ int64) (int64, error) {
+	return to, nil
+}
+
 // The leader has an old record at offset 10. Only the follower has those from the remote end to there.
 func TestALeaderDoesNotTreatRecordsThatItCannotReadAsOld(t *testing.T) {
 	for remoteEnd, want := range map[int64]int64{5: 0, 10: 10} {

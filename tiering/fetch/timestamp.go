@@ -39,6 +39,27 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	return found, ok, nil
 }
 
+// FirstWithoutTimestamps returns the base offset of the first segment in [from, to) that has no timestamps and may have
+// been appended to since a time. It returns to if there is none, and reads only the manifest.
+func (r *Reader) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (
+	int64, error,
+) {
+	first := to
+	err := r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
+		for entry, err := range tree.Segments(ctx, from, to) {
+			if err != nil {
+				return err
+			}
+			if entry.MaxTimestamp < 0 && (entry.LastAppendedAt < 0 || entry.LastAppendedAt >= since) {
+				first = entry.BaseOffset
+				break
+			}
+		}
+		return nil
+	})
+	return first, err
+}
+
 // lookUpDeadline ends a look-up before its client gives it up.
 const lookUpDeadline = 25 * time.Second
 
