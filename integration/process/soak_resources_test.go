@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,6 +61,7 @@ func soakResources() (all []resource) {
 		// Raft cuts its log after some 18,000 commands, and Pebble reclaims the space later.
 		resource{name: "node 1 metadata directory MiB", limit: 64, measure: onDisk("metadata")},
 		resource{name: "node 1 log directory MiB", share: 0.25, fixed: 2, measure: onDisk("log")},
+		// They grow for three hours, until they have 256 erasures and six older checkpoints are kept.
 		resource{name: "checkpoints KiB", share: 0.25, fixed: 64,
 			measure: func(s *soak) float64 { return s.filesIn(s.inBucket("*", "meta")...).bytes / kibibyte }},
 		resource{name: "garbage segment objects", share: 0.25, fixed: 40,
@@ -85,7 +87,8 @@ func (s *soak) sampleResources(at time.Duration) resourceSample {
 	return taken
 }
 
-// liveHeap is the size of a node's heap after a garbage collection.
+// liveHeap is the size of a node's heap after a garbage collection. It leaves out Pebble's memtables and caches, which
+// take hours to reach their limit and would hide a leak.
 func (s *soak) liveHeap(node *Node) (bytes float64) {
 	s.await("read the heap profile", func(ctx context.Context) error {
 		profile, err := requestAsAdmin(ctx, node.HTTP, "/debug/pprof/heap?gc=1&debug=1", nil)
@@ -94,9 +97,35 @@ func (s *soak) liveHeap(node *Node) (bytes float64) {
 		}
 		_, after, _ := strings.Cut(string(profile), "# HeapAlloc = ")
 		_, err = fmt.Sscan(after, &bytes)
+		bytes -= pebbleMemory(string(profile))
 		return err
 	})
 	return bytes
+}
+
+// pebbleMemory estimates the bytes of Pebble's own allocator from the samples of a heap profile in text form.
+func pebbleMemory(profile string) (total float64) {
+	const samplingRate = 512 << 10
+	for sample := range strings.SplitSeq(profile, "\n\n") {
+		if strings.HasPrefix(sample, "heap profile:") {
+			_, sample, _ = strings.Cut(sample, "\n")
+		}
+		var objects, bytes float64
+		_, err := fmt.Sscanf(sample, "%f: %f", &objects, &bytes)
+		if err == nil && objects > 0 && strings.Contains(sample, "/internal/manual.New") {
+			total += bytes / (1 - math.Exp(-bytes/objects/samplingRate))
+		}
+	}
+	return total
+}
+
+func TestLongSoakLeavesOutPebble(t *testing.T) {
+	const memtable = "1: 4194304 [1: 4194304] @ 0x1\n#\t0x1\tgithub.com/cockroachdb/pebble/v2/internal/manual.New+0x1\n\n"
+	const other = "1: 4194304 [1: 4194304] @ 0x2\n#\t0x2\tbufio.NewWriterSize+0x1\n\n"
+	profile := "heap profile: 3: 12582912 [3: 12582912] @ heap/1048576\n" + memtable + other + memtable
+	if got := math.Round(pebbleMemory(profile) / mebibyte); got != 8 {
+		t.Errorf("two memtables of 4 MiB take %v MiB", got)
+	}
 }
 
 func (s *soak) gauge(node *Node, metric string) float64 {
