@@ -106,6 +106,9 @@ func boundedResources(a *actor) {
 		var memory runtime.MemStats
 		runtime.ReadMemStats(&memory)
 		a.trace.logf(a.name, "%d nodes have %d goroutines and %d MiB", nodes, runtime.NumGoroutine(), memory.HeapAlloc>>20)
+		if a.has("read-replica") {
+			nodes += 3 // at most; they have stopped, but their disks are in memory
+		}
 		if bound := uint64(nodes * heapPerNode); memory.HeapAlloc > bound {
 			a.failf("the heap has %d MiB, and the bound is %d", memory.HeapAlloc>>20, bound>>20)
 		}

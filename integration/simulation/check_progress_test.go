@@ -229,6 +229,9 @@ func (a *actor) coordinatorPartition(topic, key string) kafka.TopicPartition {
 	if topic == transactionsTopic {
 		partitions = config.TransactionTopic.Partitions
 	}
+	if created, exists := a.newestImage().Heading(topic); exists { // another node's file may have decided
+		partitions = created.PartitionCount
+	}
 	var hash int32
 	for _, c := range key {
 		hash = 31*hash + c

@@ -51,8 +51,27 @@ func (e *episode) repair(n *node, mayNeedOperator func(placement) bool) {
 		if damaged := e.damagedLeaders(n); len(damaged) > 0 {
 			return fmt.Errorf("%v leads %v with a damaged log", n, damaged[0].name)
 		}
-		return e.replicated()
+		if err := e.replicated(); err != nil {
+			return err
+		}
+		return e.online(n)
 	})
+}
+
+// online fails if a replica that this episode has damaged is offline. While the quorum has no leader, the metadata may
+// still list it as in sync.
+func (e *episode) online(n *node) error {
+	serving := n.serving()
+	for _, p := range e.placements() {
+		if serving == nil || e.backups[p.name.String()] == nil || !slices.Contains(p.Replicas, n.brokerID()) {
+			continue
+		}
+		r, found := product.Inspect(serving).Replica(kafka.TopicIDPartition{ID: p.topic.ID, Partition: p.name.Partition})
+		if !found || r.Err != nil {
+			return fmt.Errorf("%v is offline on %v", p.name, n)
+		}
+	}
+	return nil
 }
 
 // keepBackup registers how an operator would undo the damage to a replica's directory.
