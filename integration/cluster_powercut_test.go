@@ -111,6 +111,27 @@ func TestHistory8TheLongestLogLeadsAfterAPowerCutOfAll(t *testing.T) {
 	}
 }
 
+// The removed replica may have had the last records alone, so only the operator can decide to go on without it.
+func TestAPowerCutOfAllWaitsForARemovedDirectory(t *testing.T) {
+	inReplicated(t, 1, func(c *cluster) {
+		c.createReplicated("t", 1)
+		sent := c.batches("t", 0, 0, 100)
+		c.sleep(5 * time.Second)
+		c.crash(loseAllUnsynced, 1, 2, 3)
+		must(t, c.members[3].disks.Files.RemoveAll(c.folderOf(3, "t", 0)))
+		c.begin(1, 2, 3)
+		c.sleep(5 * time.Minute)
+		if p := c.partition("t"); p.Leader >= 0 {
+			t.Fatalf("the partition is %+v", p)
+		}
+		c.expectHealth(1, "partitions_offline", "logs_offline")
+		must(t, c.elect(kadm.ElectLiveReplica, "t"))
+		c.sleep(2 * time.Minute)
+		c.inSync("t")
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
+
 // Where all lose power and everything that they can, what was acknowledged more than a second before is still there.
 func TestAPowerCutOfAllCostsASecondAtMost(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
