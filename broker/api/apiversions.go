@@ -24,7 +24,8 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	if err != nil {
 		return malformed(err)
 	}
-	if req.Version >= 3 && (!isSoftwareName(request.ClientSoftwareName) || !isSoftwareName(request.ClientSoftwareVersion)) {
+	named := isSoftwareName(request.ClientSoftwareName) && isSoftwareName(request.ClientSoftwareVersion)
+	if req.Version >= 3 && !named {
 		resp.ErrorCode = int16(kafka.InvalidRequest)
 		return now(req, resp)
 	}
