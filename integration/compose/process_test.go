@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/integration/process"
 )
 
@@ -137,14 +138,13 @@ func consumeAll(t *testing.T, client *kgo.Client, records int) {
 // freeAddresses are different ports that nobody listens on.
 func freeAddresses(t *testing.T, count int) []string {
 	t.Helper()
+	ports, err := launch.FreePorts(t.Context(), count)
+	if err != nil {
+		t.Fatal(err)
+	}
 	addresses := make([]string, count)
-	for i := range addresses {
-		listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close()
-		addresses[i] = listener.Addr().String()
+	for i, port := range ports {
+		addresses[i] = fmt.Sprint("127.0.0.1:", port)
 	}
 	return addresses
 }

@@ -135,21 +135,3 @@ func registered(ctx context.Context, address string, brokers int) bool {
 	answer, err := request.RequestWith(ctx, client)
 	return err == nil && len(answer.Brokers) == brokers
 }
-
-// FreePorts are different ports that nobody listens on.
-func FreePorts(ctx context.Context, count int) ([]int, error) {
-	ports := make([]int, count)
-	for i := range ports {
-		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer listener.Close()
-		address, ok := listener.Addr().(*net.TCPAddr)
-		if !ok {
-			return nil, fmt.Errorf("%v is no TCP address", listener.Addr())
-		}
-		ports[i] = address.Port
-	}
-	return ports, nil
-}
