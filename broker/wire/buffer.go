@@ -30,10 +30,9 @@ type Pool struct {
 // NewPool makes a pool that keeps at most maxIdleBytes of returned memory for later.
 func NewPool(maxIdleBytes int64) *Pool { return &Pool{maxIdleBytes: maxIdleBytes} }
 
-// Get lends a buffer of exactly size bytes of undefined content, with one reference.
+// Get lends a buffer of exactly size bytes of undefined content.
 func (p *Pool) Get(size int) *Buffer {
 	b := &Buffer{pool: p}
-	b.refs.Store(1)
 	class := classOf(size)
 	if class < 0 {
 		b.data = make([]byte, size)
@@ -95,46 +94,30 @@ func (p *Pool) give(data []byte) {
 	p.idle[class] = append(p.idle[class], data[:cap(data)])
 }
 
-// Buffer is a piece of pooled memory with a reference count. The handle is new for every Get, although the memory
-// behind it is not: so a reference that is released once too often is always found out, even after the memory has been
-// lent to somebody else.
+// Buffer is a piece of pooled memory. The handle is new for every Get, so a second Release is detected even after the
+// memory has been lent again.
 type Buffer struct {
-	pool *Pool
-	data []byte
-	refs atomic.Int32
+	pool     *Pool
+	data     []byte
+	released atomic.Bool
 }
 
-// Bytes returns the buffer's memory. It is valid while the caller holds a reference.
+// Bytes returns the buffer's memory. It is valid until Release.
 func (b *Buffer) Bytes() []byte { return b.data }
 
-// dead is the reference count of a buffer that has been returned: far enough below zero to stay there, whatever is done
-// to it by mistake.
-const dead = -1 << 30
-
-// Retain takes another reference. The caller must hold one already.
-func (b *Buffer) Retain() {
-	if b.refs.Add(1) <= 1 {
-		invariant.Fail("a buffer is retained after its last release")
-	}
-}
-
-// Release gives one reference back; the last one returns the memory to the pool.
+// Release returns the memory to the pool.
 func (b *Buffer) Release() {
-	switch refs := b.refs.Add(-1); {
-	case refs > 0:
-	case refs == 0:
-		data := b.data
-		b.data = nil
-		b.refs.Store(dead)
-		if invariant.Enabled { // whoever still reads it shall notice
-			for i := range data {
-				data[i] = 0xdb
-			}
-		}
-		b.pool.give(data)
-	default:
-		invariant.Fail("a buffer is released more often than it was retained")
+	if b.released.Swap(true) {
+		invariant.Fail("a buffer is released twice")
 	}
+	data := b.data
+	b.data = nil
+	if invariant.Enabled { // whoever still reads it shall notice
+		for i := range data {
+			data[i] = 0xdb
+		}
+	}
+	b.pool.give(data)
 }
 
 var _ vfs.Holder = (*Buffer)(nil)

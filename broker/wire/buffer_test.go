@@ -50,17 +50,15 @@ func TestPoolUsesMemoryAgainAndCapsWhatIsIdle(t *testing.T) {
 	}
 }
 
-func TestBufferIsReturnedWithItsLastReference(t *testing.T) {
+func TestBufferIsReturnedByRelease(t *testing.T) {
 	pool := NewPool(1 << 20)
 	buffer := pool.Get(100)
-	buffer.Retain()
-	buffer.Release()
 	if pool.IdleBytes() != 0 {
 		t.Fatal("returned while somebody still held it")
 	}
 	buffer.Release()
 	if pool.IdleBytes() == 0 {
-		t.Fatal("not returned with the last reference")
+		t.Fatal("not returned")
 	}
 }
 
@@ -70,16 +68,12 @@ func TestBufferReleasedTwiceIsFoundOutEvenAfterItsMemoryWasLentAgain(t *testing.
 	buffer.Release()
 	other := pool.Get(100)
 	defer other.Release()
-	for name, misuse := range map[string]func(){"release": buffer.Release, "retain": buffer.Retain} {
-		t.Run(name, func(t *testing.T) {
-			defer func() {
-				if recover() == nil {
-					t.Error("no panic")
-				}
-			}()
-			misuse()
-		})
-	}
+	defer func() {
+		if recover() == nil {
+			t.Error("no panic")
+		}
+	}()
+	buffer.Release()
 }
 
 func TestPoolKeepsCountUnderRandomUse(t *testing.T) {
