@@ -81,7 +81,8 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 		start = max(start, min(highest, beyondLocalBytes(s.log, s.Config())))
 		if start, err = s.skipOldRecords(ctx, start, highest); err != nil {
 			if ctx.Err() == nil {
-				s.warn("cannot disable tiered storage until the records are readable", start, "err", err)
+				s.warn("cannot disable tiered storage yet: failed to look up the records within local.retention.ms on disk "+
+					"or in the object store; retrying", start, "err", err)
 			}
 			return 0, false, nil
 		}
