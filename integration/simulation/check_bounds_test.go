@@ -101,16 +101,22 @@ func boundedResources(a *actor) {
 			}
 			return nil
 		})
-		runtime.GC()
-		runtime.GC() // the second one empties the pools
-		var memory runtime.MemStats
-		runtime.ReadMemStats(&memory)
-		a.trace.logf(a.name, "%d nodes have %d goroutines and %d MiB", nodes, runtime.NumGoroutine(), memory.HeapAlloc>>20)
-		if a.has("read-replica") {
-			nodes += 3 // at most; they have stopped, but their disks are in memory
+		heap, bound := liveHeap(), uint64(nodes*heapPerNode)
+		if heap > bound { // with the overlay, pools are emptied by time instead of by the garbage collector
+			time.Sleep(time.Minute + time.Second)
+			heap = liveHeap()
 		}
-		if bound := uint64(nodes * heapPerNode); memory.HeapAlloc > bound {
-			a.failf("the heap has %d MiB, and the bound is %d", memory.HeapAlloc>>20, bound>>20)
+		a.trace.logf(a.name, "%d nodes have %d goroutines and %d MiB", nodes, runtime.NumGoroutine(), heap>>20)
+		if heap > bound {
+			a.failf("the heap has %d MiB, and the bound is %d", heap>>20, bound>>20)
 		}
 	})
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	runtime.GC() // the second one empties the pools
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	return memory.HeapAlloc
 }
