@@ -43,7 +43,10 @@ func soakResources() (all []resource) {
 		node := process.node
 		all = append(all,
 			resource{name: process.name + " live heap MiB", share: 0.1, fixed: 4,
-				measure: func(s *soak) float64 { return s.liveHeap(node(s)) / mebibyte }},
+				measure: func(s *soak) float64 { other, _ := s.liveHeap(node(s)); return other / mebibyte }},
+			// Its limit is 24 MiB. The rest is for a memtable that is being flushed, and for the error of sampling.
+			resource{name: process.name + " Pebble MiB", limit: 32,
+				measure: func(s *soak) float64 { _, pebble := s.liveHeap(node(s)); return pebble / mebibyte }},
 			resource{name: process.name + " resident MiB", share: 0.2, fixed: 16,
 				measure: func(s *soak) float64 { return float64(node(s).resident()) / mebibyte }},
 			resource{name: process.name + " goroutines", share: 0.1, fixed: 20,
@@ -87,20 +90,20 @@ func (s *soak) sampleResources(at time.Duration) resourceSample {
 	return taken
 }
 
-// liveHeap is the size of a node's heap after a garbage collection. It leaves out Pebble's memtables and caches, which
+// liveHeap is the size of a node's heap after a garbage collection. Pebble's memtables and caches are apart, since they
 // take hours to reach their limit and would hide a leak.
-func (s *soak) liveHeap(node *Node) (bytes float64) {
+func (s *soak) liveHeap(node *Node) (other, pebble float64) {
 	s.await("read the heap profile", func(ctx context.Context) error {
 		profile, err := requestAsAdmin(ctx, node.HTTP, "/debug/pprof/heap?gc=1&debug=1", nil)
 		if err != nil {
 			return err
 		}
 		_, after, _ := strings.Cut(string(profile), "# HeapAlloc = ")
-		_, err = fmt.Sscan(after, &bytes)
-		bytes -= pebbleMemory(string(profile))
+		_, err = fmt.Sscan(after, &other)
+		pebble = pebbleMemory(string(profile))
 		return err
 	})
-	return bytes
+	return other - pebble, pebble
 }
 
 // pebbleMemory estimates the bytes of Pebble's own allocator from the samples of a heap profile in text form.
