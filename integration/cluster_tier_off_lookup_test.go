@@ -140,3 +140,30 @@ func TestRecordsWithoutTimestampsBeforeABackfillStayWhenTieredStorageIsDisabled(
 		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }
+
+// A transaction marker always has a timestamp, so the segment has one, and the marker is its first recent record.
+func TestATransactionWithoutTimestampsStaysWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		producer, sent := c.client(kgo.TransactionalID("app")), numbered("t", 0, 0, 5, 100)
+		for _, record := range sent {
+			record.Timestamp = time.UnixMilli(-1)
+		}
+		must(c.t, producer.BeginTransaction())
+		c.produce(producer, sent...)
+		must(c.t, producer.EndTransaction(c.t.Context(), kgo.TryCommit))
+		c.sleep(time.Second)
+		c.writeAt(time.UnixMilli(-1), 5, 300)
+		c.sleep(30 * time.Second)
+		c.moveReplicas("t", 0, 1, 3, 2)
+		c.inSync("t")
+		if starts := c.localStarts(); starts[0] != 0 || starts[1] <= 5 {
+			t.Fatalf("the local logs start at %v", starts)
+		}
+		c.disableTier()
+		c.inSync("t")
+		expectEqual(t, "the log start offset", c.offsetAt("t", 0, earliest), 0)
+		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{})
+		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+	})
+}
