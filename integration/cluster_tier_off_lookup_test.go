@@ -167,3 +167,19 @@ func TestATransactionWithoutTimestampsStaysWhenTieredStorageIsDisabled(t *testin
 		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
 	})
 }
+
+// The leader has only the backfill on its disk. The first remote segment has a timestamp, but not at its start.
+func TestRemoteRecordsWithoutTimestampsBeforeARecentOneStayWhenTieredStorageIsDisabled(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
+		sent := slices.Concat(c.writeAt(time.UnixMilli(-1), 0, 5), c.writeAt(time.Now(), 5, 195),
+			c.writeAt(time.Now().Add(-2*time.Hour), 200, 200))
+		c.leadByANewReplica(200)
+		c.disableTier()
+		c.inSync("t")
+		if starts, remote := c.localStarts(), c.offsetAt("t", 0, latestTiered); starts != [3]int64{} || remote >= 0 {
+			t.Fatalf("the local logs start at %v, and the last remote offset is %d", starts, remote)
+		}
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}
