@@ -135,7 +135,8 @@ func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, erro
 		end = first.Offset
 	}
 	for _, segment := range s.log.Segments() { // without timestamps, retention uses the time of the last append
-		if at := segment.LastAppendedAt; segment.Size > 0 && segment.MaxTimestamp < 0 && (at < 0 || at >= horizon) {
+		kept := segment.MaxTimestamp < 0 || segment.MaxTimestamp >= horizon && segment.FirstTimestamp < 0
+		if at := segment.LastAppendedAt; segment.Size > 0 && kept && (at < 0 || at >= horizon) {
 			end = min(end, segment.BaseOffset)
 		}
 	}

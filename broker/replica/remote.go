@@ -18,8 +18,8 @@ type RemoteLog interface {
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 		storage.TimestampOffset, bool, error)
-	// FirstWithoutTimestamps returns the base offset of the first remote segment in [from, to) that has no timestamps
-	// and may have been appended to since a time (Unix ms). It returns to if there is none.
+	// FirstWithoutTimestamps returns the base offset of the first remote segment in [from, to) that starts without
+	// timestamps and is not older than a time (Unix ms), as retention counts. It returns to if there is none.
 	FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (int64, error)
 	// MaxTimestamp finds the first remote record with the largest timestamp.
 	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error)

@@ -39,8 +39,9 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	return found, ok, nil
 }
 
-// FirstWithoutTimestamps returns the base offset of the first segment in [from, to) that has no timestamps and may have
-// been appended to since a time. It returns to if there is none, and reads only the manifest.
+// FirstWithoutTimestamps returns the base offset of the first segment in [from, to) that starts without timestamps and
+// is not older than a time, as retention counts. It returns to if there is none. Besides the manifest, it reads the
+// first batch header of each segment that has a timestamp since then.
 func (r *Reader) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (
 	int64, error,
 ) {
@@ -50,7 +51,16 @@ func (r *Reader) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPar
 			if err != nil {
 				return err
 			}
-			if entry.MaxTimestamp < 0 && (entry.LastAppendedAt < 0 || entry.LastAppendedAt >= since) {
+			if entry.LastAppendedAt >= 0 && entry.LastAppendedAt < since {
+				continue
+			}
+			without := entry.MaxTimestamp < 0
+			if entry.MaxTimestamp >= since {
+				if without, err = r.startsWithoutTimestamps(ctx, segmentOf(tree, entry)); err != nil {
+					return err
+				}
+			}
+			if without {
 				first = entry.BaseOffset
 				break
 			}
@@ -58,6 +68,16 @@ func (r *Reader) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPar
 		return nil
 	})
 	return first, err
+}
+
+func (r *Reader) startsWithoutTimestamps(ctx context.Context, entry remoteSegment) (bool, error) {
+	o, err := r.open(ctx, entry)
+	if err != nil {
+		return false, err
+	}
+	defer o.close(nil)
+	first, err := o.header(ctx, 0)
+	return err == nil && first.header.MaxTimestamp() < 0, err
 }
 
 // lookUpDeadline ends a look-up before its client gives it up.
