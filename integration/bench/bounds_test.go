@@ -4,11 +4,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,29 +15,14 @@ import (
 
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
-	"github.com/firnlog/firn/integration/bench/sampler"
 	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/integration/process"
 )
 
-// bound is what one batch, commit or transaction may cost. Processor time is some three times what a quiet machine
-// needs, since that is how far neighbours move it; allocations are those of the program and hardly move.
-type bound struct {
-	CPUMicroseconds float64 `json:"cpuMicroseconds"`
-	Allocations     float64 `json:"allocations"`
-}
-
-// TestTheBrokerCostsNoMoreThanItsBounds runs workloads against the built binary. Megabytes a second say nothing on a
-// machine that does other things too; processor time and allocations do.
+// TestTheBrokerCostsNoMoreThanItsBounds limits the allocations of the built binary for each batch, commit and
+// transaction. CPU time depends on the machine and its load, so `make bench-kafka BASE=COMMIT` measures it as a ratio.
 func TestTheBrokerCostsNoMoreThanItsBounds(t *testing.T) {
-	text, err := os.ReadFile("testdata/bounds.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var bounds map[string]bound
-	if err := json.Unmarshal(text, &bounds); err != nil {
-		t.Fatal(err)
-	}
+	bounds := map[string]float64{"produce 1MiB": 10, "produce 16KiB": 7, "consume": 4, "commit": 110, "transaction": 150}
 	b, r := startForBounds(t)
 	produceHolds(t, b, bounds)
 	consumeHolds(t, b, r, bounds)
@@ -47,7 +31,7 @@ func TestTheBrokerCostsNoMoreThanItsBounds(t *testing.T) {
 	coordinatorHolds(t, b, "transaction", bounds, report.Transactions, transactionLoad(), transactions)
 }
 
-func produceHolds(t *testing.T, b *bench, bounds map[string]bound) {
+func produceHolds(t *testing.T, b *bench, bounds map[string]float64) {
 	t.Helper()
 	for _, load := range []produceLoad{
 		{replay.Shape{RecordBytes: 1 << 10, RequestBytes: 1 << 20}, 1, replay.AcksLeader, "A", 1, 4},
@@ -71,7 +55,7 @@ func produceHolds(t *testing.T, b *bench, bounds map[string]bound) {
 	}
 }
 
-func consumeHolds(t *testing.T, b *bench, r *running, bounds map[string]bound) {
+func consumeHolds(t *testing.T, b *bench, r *running, bounds map[string]float64) {
 	t.Helper()
 	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
 	if err != nil {
@@ -93,7 +77,7 @@ func consumeHolds(t *testing.T, b *bench, r *running, bounds map[string]bound) {
 }
 
 // coordinatorHolds does so many commits of offsets, or transactions.
-func coordinatorHolds(t *testing.T, b *bench, name string, bounds map[string]bound, metric report.Metric,
+func coordinatorHolds(t *testing.T, b *bench, name string, bounds map[string]float64, metric report.Metric,
 	load coordinatorLoad, count int64,
 ) {
 	t.Helper()
@@ -130,37 +114,21 @@ func startForBounds(t *testing.T) (*bench, *running) {
 
 // holds runs a workload a few times and judges the cheapest: what disturbs makes it dearer only. The bound is of so many
 // bytes of it.
-func holds(t *testing.T, b *bench, s *side, name string, bounds map[string]bound, bytes int) {
+func holds(t *testing.T, b *bench, s *side, name string, bounds map[string]float64, bytes int) {
 	t.Helper()
 	want, ok := bounds[name]
 	if !ok {
-		t.Fatalf("testdata/bounds.json has no bound for %q", name)
+		t.Fatalf("no bound for %q", name)
 	}
 	const attempts = 3
-	var best bound
-	for i := range attempts {
+	fewest := math.Inf(1)
+	for range attempts {
 		run, allocated := measuredAlone(t, b, s)
-		got := bound{
-			CPUMicroseconds: run.values[report.CPUPerGB] / 1e9 * 1e6 * float64(bytes),
-			Allocations:     allocated / float64(run.bytes) * float64(bytes),
-		}
-		if i == 0 {
-			best = got
-		}
-		best.CPUMicroseconds = min(best.CPUMicroseconds, got.CPUMicroseconds)
-		best.Allocations = min(best.Allocations, got.Allocations)
+		fewest = min(fewest, allocated/float64(run.bytes)*float64(bytes))
 	}
-	usage, err := sampler.Of(s.broker.PID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%s: %.3g µs of a processor, %.3g allocations; %d MB resident", name, best.CPUMicroseconds,
-		best.Allocations, usage.Resident/1e6)
-	if best.CPUMicroseconds > want.CPUMicroseconds {
-		t.Errorf("%s takes %.3g µs of a processor, the bound is %.3g", name, best.CPUMicroseconds, want.CPUMicroseconds)
-	}
-	if best.Allocations > want.Allocations {
-		t.Errorf("%s allocates %.3g times, the bound is %.3g", name, best.Allocations, want.Allocations)
+	t.Logf("%s: %.3g allocations", name, fewest)
+	if fewest > want {
+		t.Errorf("%s allocates %.3g times, the bound is %.3g", name, fewest, want)
 	}
 }
 
