@@ -1,3 +1,3 @@
 // Package testbed runs the nodes of several clusters and their clients in one synctest bubble, on an in-memory
-// network. The tests of read replicas and links use it; the product never does.
+// network. It also has the clients that the cluster tests share with the simulation. The product never uses it.
 package testbed
