@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
@@ -253,19 +254,34 @@ func (u *undoer) check() error {
 		return err
 	}
 	u.reach(topicUndone, 1)
-	ctx, cancel := request()
-	defer cancel()
 	asked := time.Now()
-	offsets, err := u.admin.FetchOffsetsForTopics(ctx, undoneGroup, p.topic.name)
-	found, ok := offsets.Lookup(p.topic.name, 0)
-	if err != nil || !ok || found.Err != nil {
-		return fmt.Errorf("fetch the offset: %w", errors.Join(err, found.Err, kerr.RequestTimedOut))
+	found, err := u.fetchOffset()
+	if err != nil {
+		return fmt.Errorf("fetch the offset: %w", errors.Join(err, kerr.RequestTimedOut))
 	}
-	if u.sampleReplicas(); found.At < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
+	if u.sampleReplicas(); found < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
 		u.suspectUnlessLost(u.asked, []string{offsetsTopic, p.topic.name}, "offset %d of %v was committed before its "+
-			"deletion, and %d is fetched", u.acknowledged, p, found.At)
+			"deletion, and %d is fetched", u.acknowledged, p, found)
 	}
 	return nil
+}
+
+// fetchOffset names the topic, as a consumer does. A request for all topics omits one that the coordinator cannot know.
+func (u *undoer) fetchOffset() (int64, error) {
+	ctx, cancel := request()
+	defer cancel()
+	asked := kmsg.OffsetFetchRequest{
+		Group: undoneGroup, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: u.partition.topic.name, Partitions: []int32{0}}},
+	}
+	response, err := asked.RequestWith(ctx, u.client)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return 0, err
+	}
+	found := response.Topics[0].Partitions[0]
+	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
 }
 
 // checkEnd lists the latest offset, since the high watermark in a fetch response of a new leader may be outdated.
