@@ -306,11 +306,6 @@ func (m *Manager) removeUnclaimed(img *image.Image) {
 			m.deleteLog(log.TopicPartition())
 		}
 	}
-	for _, offline := range m.options.Logs.OfflineLogs() { // one without an id may belong to an existing topic
-		if _, exists := img.HeadingByID(offline.TopicID); !exists && !offline.TopicID.IsZero() {
-			m.deleteLog(offline.TopicPartition)
-		}
-	}
 }
 
 func (m *Manager) deleteLog(tp kafka.TopicPartition) {

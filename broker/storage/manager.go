@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -277,13 +276,6 @@ func (m *Manager) Logs() []*Log {
 			cmp.Compare(a.topicPartition.Partition, b.topicPartition.Partition))
 	})
 	return logs
-}
-
-// OfflineLogs returns the logs that could not be opened, in no order.
-func (m *Manager) OfflineLogs() []OfflineLog {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.offline))
 }
 
 // Subscribe has the parts above the logs told what happens in them. It comes after Load and before Run: those parts
