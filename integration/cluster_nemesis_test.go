@@ -23,7 +23,7 @@ func TestTopicsAreRegisters(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			var history topicHistory
 			inCluster(t, seed, 3, nil, func(c *cluster) {
-				c.syncs = time.Duration(seed%3) * 2 * time.Millisecond
+				c.logSyncs = time.Duration(seed%3) * 2 * time.Millisecond
 				c.begin(1, 2, 3)
 				c.changeTopics(&history)
 			})

@@ -39,7 +39,7 @@ func (h *hungDisks) set(logs, metadata bool) {
 	h.metadata.Store(metadata)
 }
 
-// wrap makes the disks hang on demand. Of Pebble's files only write-ahead logs do; see slowSyncs.
+// wrap makes the disks hang on demand. Of Pebble's files only write-ahead logs do; see logSyncs.
 func (h *hungDisks) wrap(files vfs.FS, metadata pebblevfs.FS) (vfs.FS, pebblevfs.FS) {
 	wait := func(hung *atomic.Bool) {
 		for hung.Load() {

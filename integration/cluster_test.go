@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,8 +21,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
@@ -42,10 +39,10 @@ type cluster struct {
 	bucket   *objectstore.Memory
 	members  map[int]*member
 	ended    sync.WaitGroup // nodes that have crashed, and still have to notice
-	// syncs is how long the disks take for a sync, and logSyncs the same of logs alone: Pebble syncs with a lock held when it
-	// begins another file, which happens where much is written. Only where syncs of logs take time can disks become slow.
-	syncs, logSyncs time.Duration
-	says            io.Writer // gets what the nodes log
+	// logSyncs is how long a sync of a log takes. Disks can become slow only if it is set. Pebble's syncs take no time: it
+	// holds a mutex during some, and a second writer would freeze the bubble. The simulation delays those too.
+	logSyncs time.Duration
+	says     io.Writer // gets what the nodes log
 	// bucketFault is what happens to all that nodes ask of the bucket; see breakBucket.
 	bucketFault *objectstore.Fault
 	firewall    firewall
@@ -70,6 +67,7 @@ type member struct {
 	ahead     *atomic.Int64          // of the true time, by its wall clock, in nanoseconds
 	slow      *atomic.Int64          // a sync of its disks takes so much longer, in nanoseconds
 	hung      *hungDisks             // nil: its disks cannot hang
+	failFile  func(vfs.Op) error     // may fail operations on its logs; set before a start
 	features  []command.FeatureRange // of an older release; nil: this one's
 }
 
@@ -234,11 +232,11 @@ func (c *cluster) start(ids ...int) {
 func (c *cluster) dependencies(m *member) firn.Dependencies {
 	files := vfs.NewGated(m.disks.Files, &m.disks.Gate)
 	metadata := m.disks.Metadata()
-	if logSyncs := max(c.syncs, c.logSyncs); logSyncs > 0 {
+	if logSyncs := c.logSyncs; logSyncs > 0 {
 		files = vfs.NewSlowSync(files, func() time.Duration { return logSyncs + time.Duration(m.slow.Load()) })
 	}
-	if c.syncs > 0 {
-		metadata = slowSyncs(metadata, c.syncs)
+	if m.failFile != nil {
+		files = vfs.NewFaulty(files, m.failFile)
 	}
 	if m.hung != nil {
 		files, metadata = m.hung.wrap(files, metadata)
@@ -259,21 +257,6 @@ func (c *cluster) dependencies(m *member) firn.Dependencies {
 		Boot: [16]byte{byte(m.id), byte(m.powerCuts), 1},
 		Now:  func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) },
 	}
-}
-
-// slowSyncs is a file system on which a write-ahead log takes time to sync. Pebble syncs other files with a lock held, and
-// a bubble's clock stands still while a goroutine waits for a lock.
-func slowSyncs(files pebblevfs.FS, takes time.Duration) pebblevfs.FS {
-	return errorfs.Wrap(files, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if path.Ext(op.Path) != ".log" {
-			return nil
-		}
-		switch op.Kind {
-		case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
-			time.Sleep(takes)
-		}
-		return nil
-	}))
 }
 
 // ready waits until nodes serve: all those that run, if none are named.
