@@ -40,3 +40,29 @@ func TestANewLeaderRetainsAsManyBytesAsTheOldOne(t *testing.T) {
 		}
 	})
 }
+
+func TestUncommittedRecordsDoNotCountTowardsRetentionBytes(t *testing.T) {
+	for _, remote := range []string{"false", "true"} {
+		t.Run("tiered "+remote, func(t *testing.T) {
+			besideController(t, nil, func(c *cluster) {
+				c.createOn([]int{1, 2}, "t", map[string]string{
+					"remote.storage.enable": remote, "retention.bytes": "20000", "internal.segment.bytes": "5000",
+					"min.insync.replicas": "2",
+				})
+				committed := len(c.batches("t", 0, 0, 100))
+				c.stop(2)
+				for first := committed; first < 500; first += 10 {
+					c.toLeader(first)
+				}
+				c.sleep(10 * time.Minute)
+				if start := c.offsetAt("t", 0, earliest); start != 0 {
+					t.Errorf("the log starts at %d, although only %d records are committed", start, committed)
+				}
+				c.begin(2)
+				c.within(10*time.Minute, "the records count once they are committed", func() bool {
+					return c.offsetAt("t", 0, earliest) > int64(committed)
+				})
+			})
+		})
+	}
+}

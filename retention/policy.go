@@ -39,7 +39,9 @@ type PartitionState struct {
 	// BytesAboveRemoteEnd is the size of the batches at or above RemoteEnd in the local segment that contains RemoteEnd.
 	// Replicas roll at different offsets, so the start of that segment may be a copy of remote segments.
 	BytesAboveRemoteEnd int64
-	Limits              Limits
+	// UncommittedBytes do not count towards retention.bytes, because a leader change may discard them.
+	UncommittedBytes int64
+	Limits           Limits
 	// Follower is set where another broker leads the partition. It decides where the log begins: at LeaderStart, as far as
 	// is known here.
 	Follower    bool
@@ -117,7 +119,7 @@ func Start(v PartitionState, now int64) (int64, []Loss, error) {
 	}
 	v.LogStart = max(v.LogStart, v.ShownStart)
 	segments := v.whole()
-	c := cursor{state: v, now: now, excess: bytesOf(segments) - v.Limits.Bytes, start: v.LogStart}
+	c := cursor{state: v, now: now, excess: bytesOf(segments) - v.UncommittedBytes - v.Limits.Bytes, start: v.LogStart}
 	for _, segment := range segments {
 		if goes, err := c.take(segment); err != nil {
 			return v.LogStart, nil, err

@@ -76,6 +76,11 @@ func TestStartOfAnAllLocalLog(t *testing.T) {
 			state: state(local(4, 3, 2, 1), limited(func(l *Limits) { l.Bytes = 0 })), want: 300,
 		},
 		{
+			name:   "uncommitted bytes do not count",
+			state:  state(local(0, 0, 0, 0), limited(func(l *Limits) { l.Bytes = 10 })),
+			change: func(v *PartitionState) { v.HighWatermark, v.UncommittedBytes = 250, 15 }, want: 100,
+		},
+		{
 			name:   "nothing above the high watermark goes",
 			state:  state(local(9, 9, 9, 0), limited(func(l *Limits) { l.Ms = hour })),
 			change: func(v *PartitionState) { v.HighWatermark = 150 }, want: 100,

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		})
 	}
 	if tier == nil {
+		state.UncommittedBytes = uncommittedBytes(log, &state)
 		return state, nil
 	}
 	state.Tiered, state.RemoteEnd, state.LeaderStart = true, tier.End, tier.Start
@@ -91,6 +93,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		return retention.PartitionState{}, err
 	}
 	state.RemoteEnd, state.BytesAboveRemoteEnd = tree.End, bytesAbove(log, state.Local, tree.End)
+	state.UncommittedBytes = uncommittedBytes(log, &state)
 	for _, item := range live {
 		state.Remote = append(state.Remote, remotePart(ctx, tree, item))
 	}
@@ -108,6 +111,21 @@ func (r *retainedLog) adjustForLink(state *retention.PartitionState) {
 	if cfg := r.partition.Config(); max(cfg.LocalRetentionMs, cfg.LocalRetentionBytes) < retention.Unlimited {
 		state.Limits.LocalMs = linkedLocalMs
 	}
+}
+
+// uncommittedBytes returns the size of a leader's batches that are neither committed nor uploaded, if retention.bytes is
+// set. A partly committed segment that cannot be read counts as a whole.
+func uncommittedBytes(log *storage.Log, state *retention.PartitionState) (total int64) {
+	if state.Follower || state.Limits.Bytes == retention.Unlimited {
+		return 0
+	}
+	committed := max(state.HighWatermark, state.RemoteEnd)
+	for i, segment := range state.Local {
+		if segment.EndOffset > committed {
+			total += cmp.Or(bytesAbove(log, state.Local[i:i+1], committed), segment.Bytes)
+		}
+	}
+	return total
 }
 
 // bytesAbove returns the size of the batches from an offset to the end of the local segment that has the offset in its
