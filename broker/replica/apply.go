@@ -298,12 +298,20 @@ func (m *Manager) remove(gone []*Partition) {
 // removeUnclaimed gives the logs to deletion that were deleted or moved away after the start had opened them, and
 // before they became partitions here.
 func (m *Manager) removeUnclaimed(img *image.Image) {
+	assigned := func(tp kafka.TopicPartition, id kafka.TopicID) bool {
+		topic, _ := img.HeadingByID(id)
+		spec, found := img.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: tp.Partition})
+		return found && m.has(spec) && topic.Name == tp.Topic
+	}
 	for _, log := range m.options.Logs.Logs() {
-		id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
-		topic, _ := img.HeadingByID(id.ID)
-		outdated := topic.Name != log.TopicPartition().Topic || log.Predates(topic.FirstEpoch)
-		if spec, found := img.PartitionByID(id); !found || !m.has(spec) || outdated {
+		topic, _ := img.HeadingByID(log.TopicID())
+		if log.Predates(topic.FirstEpoch) || !assigned(log.TopicPartition(), log.TopicID()) {
 			m.deleteLog(log.TopicPartition())
+		}
+	}
+	for _, offline := range m.options.Logs.OfflineLogs() { // one without an id may belong to an existing topic
+		if !offline.TopicID.IsZero() && !assigned(offline.TopicPartition, offline.TopicID) {
+			m.deleteLog(offline.TopicPartition)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (m *Manager) keepDamaged(dirPath string, from *folder, tp kafka.TopicPartit
 	if m.isGone(from.path()) {
 		return nil
 	}
-	dir := m.dirs[slices.IndexFunc(m.dirs, func(dir *directory) bool { return dir.path == dirPath })]
+	dir := m.directoryAt(dirPath)
 	name := asideName(tp, id, damagedFolderSuffix)
 	m.mu.Lock()
 	_, earlier := m.damaged[name]

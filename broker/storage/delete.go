@@ -47,6 +47,9 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 		}
 		return l.dir().judge(err)
 	}
+	if isParked, err := m.parkOffline(offline); isParked {
+		return err
+	}
 	if err := m.forgetDurably(keysOf(offline.TopicID, tp.Partition)); err != nil {
 		return fmt.Errorf("delete log %s: %w", tp, err)
 	}

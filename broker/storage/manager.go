@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -276,6 +277,18 @@ func (m *Manager) Logs() []*Log {
 			cmp.Compare(a.topicPartition.Partition, b.topicPartition.Partition))
 	})
 	return logs
+}
+
+// directoryAt returns the log directory with a path, which must be one of log.dirs.
+func (m *Manager) directoryAt(path string) *directory {
+	return m.dirs[slices.IndexFunc(m.dirs, func(dir *directory) bool { return dir.path == path })]
+}
+
+// OfflineLogs returns the logs that could not be opened, in no order.
+func (m *Manager) OfflineLogs() []OfflineLog {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.offline))
 }
 
 // Subscribe has the parts above the logs told what happens in them. It comes after Load and before Run: those parts

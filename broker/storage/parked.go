@@ -17,7 +17,8 @@ import (
 // The log of a deleted topic is parked while it may have records that the bucket lacks: it is closed, and its directory
 // gets a name that no partition can have. Its state stays in the state database.
 
-// The suffixes of parked directories. A log is unsure if it may have lost acknowledged records in a crash.
+// The suffixes of parked directories. A log is unsure if it may have lost acknowledged records in a crash, or
+// was offline.
 const (
 	parkedFolderSuffix = "-parked"
 	unsureFolderSuffix = "-parked-unsure"
@@ -68,13 +69,32 @@ func (m *Manager) deletionOf(id kafka.TopicIDPartition) Deletion {
 // parkLog closes and parks a log that is out of service. It returns false if the log is to be deleted instead.
 func (m *Manager) parkLog(l *Log) (bool, error) {
 	deletion := m.deletionOf(l.partition())
-	if !deletion.Park || l.Err() != nil {
+	if !deletion.Park || l.Err() != nil && m.isLost(l.dir(), l.folder()) {
 		return false, nil
 	}
 	l.Follow(math.MaxInt32) // rejects all further appends
 	sure := l.close() == nil && deletion.follows(m.brokerEpoch.Load())
+	if l.offline.Load() != nil {
+		m.env.metrics.offlineLogs.Dec()
+	}
 	m.Repaired(l.topicPartition, l.id)
 	return true, m.park(l.dir(), l.folder(), l.topicPartition, l.id, sure)
+}
+
+// parkOffline is parkLog for a log that could not be opened. Its files may be intact.
+func (m *Manager) parkOffline(offline OfflineLog) (bool, error) {
+	tp, id := offline.TopicPartition, offline.TopicID
+	dir, from := m.directoryAt(offline.Dir), newFolder(offline.Dir, tp.String())
+	if !m.deletionOf(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}).Park || m.isLost(dir, from) {
+		return false, nil
+	}
+	m.Repaired(tp, id)
+	return true, dir.judge(m.park(dir, from, tp, id, false))
+}
+
+// isLost reports whether a partition's directory is missing from a working log directory.
+func (m *Manager) isLost(dir *directory, of *folder) bool {
+	return dir.err() == nil && m.isGone(of.path())
 }
 
 func (d Deletion) follows(brokerEpoch int64) bool {
@@ -82,6 +102,11 @@ func (d Deletion) follows(brokerEpoch int64) bool {
 }
 
 func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id kafka.TopicID, sure bool) error {
+	partition := kafka.TopicIDPartition{ID: id, Partition: tp.Partition}
+	if dir.err() != nil { // the next start renames it
+		m.noteParked(partition, &parked{tp: tp, dir: dir, folder: tp.String()})
+		return nil
+	}
 	name := asideName(tp, id, unsureFolderSuffix)
 	if sure {
 		name = asideName(tp, id, parkedFolderSuffix)
@@ -93,7 +118,7 @@ func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id
 	}
 	if err == nil {
 		from.name.Store(&name)
-		m.noteParked(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}, &parked{tp: tp, dir: dir, folder: name})
+		m.noteParked(partition, &parked{tp: tp, dir: dir, folder: name})
 		err = m.env.fs.SyncDir(dir.path)
 	}
 	if err != nil {
