@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
 	product "github.com/firnlog/firn/node"
 )
 
@@ -40,15 +42,42 @@ func (s *stall) follow(highWatermark int64, stalled bool, now time.Time) bool {
 	return true
 }
 
+// tenure measures how long one process has been the controller. Each new one starts the brokers' sessions again.
+type tenure struct {
+	process *firn.Node
+	since   atomic.Int64 // in Unix nanoseconds
+}
+
+func (t *tenure) follow(a *actor, s *sample) {
+	var process *firn.Node
+	if s.image.Controller != kafka.NoBroker {
+		process = a.nodeOf(s.image.Controller).serving()
+	}
+	if process == nil || process != t.process {
+		t.process = process
+		t.since.Store(time.Now().UnixNano())
+	}
+}
+
+func (t *tenure) length() time.Duration { return time.Since(time.Unix(0, t.since.Load())) }
+
+func namesAsSilent(findings []view.Finding, broker kafka.BrokerID) bool {
+	return slices.ContainsFunc(findings, func(f view.Finding) bool {
+		return f.Check == "brokers_silent" && slices.Contains(f.Brokers, int32(broker))
+	})
+}
+
 // truthfulHealth checks that health is critical while a partition cannot be written, and well at the end.
 func truthfulHealth(a *actor) {
 	stalls := remember[stall](a)
+	controller := new(tenure)
 	a.eachSample(func(a *actor, s *sample) {
+		controller.follow(a, s)
 		for _, p := range s.partitions {
 			known := stalls.of(p.placed)
 			if highWatermark, stalled := stalledAt(p); known.follow(highWatermark, stalled, time.Now()) {
 				child, asked := a.child(), *known
-				a.behind.Go(func() { child.expectCritical(p.placed, asked) })
+				a.behind.Go(func() { child.expectCritical(p.placed, asked, controller) })
 			}
 		}
 	})
@@ -74,7 +103,7 @@ func stalledAt(p sampled) (highWatermark int64, stalled bool) {
 }
 
 // expectCritical asks one broker about a stalled partition. The response counts if the stall outlasts it.
-func (a *actor) expectCritical(stalled placed, asked stall) {
+func (a *actor) expectCritical(stalled placed, asked stall, controller *tenure) {
 	brokers := slices.DeleteFunc(a.brokers(), func(n *node) bool { return n.serving() == nil || n.frozen() })
 	if len(brokers) == 0 {
 		return
@@ -90,7 +119,8 @@ func (a *actor) expectCritical(stalled placed, asked stall) {
 	for _, p := range s.partitions {
 		if now, still := stalledAt(p); p.id == stalled.id && p.Epoch == stalled.Epoch && still && now == asked.highWatermark {
 			a.reach(healthWhileStalled, 1)
-			if health.Status != view.Critical {
+			awaitsFencing := controller.length() <= a.session+time.Second && namesAsSilent(health.Findings, p.Leader)
+			if health.Status != view.Critical && !awaitsFencing {
 				a.failf("%v has committed nothing for %v, with the logs %v, and the health by %v is %s: %+v", p.placed,
 					healthDelay, p.replicas, n, health.Status, health.Findings)
 			}
