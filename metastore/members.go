@@ -162,6 +162,9 @@ func (m *members) change(ctx context.Context) {
 				"change", next.Kind.String(), "err", err)
 			return
 		}
+		if next.Kind == quorum.Resign {
+			return
+		}
 		if next.Kind == quorum.Remove { // its last report would make it the successor of the one that takes its place
 			m.mu.Lock()
 			delete(m.reports, next.Directory)
@@ -207,6 +210,8 @@ func carryOut(running *raft.Raft, change quorum.Change) error {
 		return running.AddNonvoter(id, address, 0, changeTimeout).Error()
 	case quorum.Demote:
 		return running.DemoteVoter(id, 0, changeTimeout).Error()
+	case quorum.Resign:
+		return running.LeadershipTransfer().Error()
 	case quorum.Remove:
 		return running.RemoveServer(id, 0, changeTimeout).Error()
 	}

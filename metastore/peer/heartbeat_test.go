@@ -17,6 +17,9 @@ type fixedRaft struct {
 func (r fixedRaft) CurrentTerm() uint64   { return r.term }
 func (r fixedRaft) State() raft.RaftState { return r.state }
 
+func (fixedRaft) LeaderWithID() (raft.ServerAddress, raft.ServerID) { return "leader", "1" }
+func (fixedRaft) GetConfiguration() raft.ConfigurationFuture        { return nil }
+
 func TestOnlyHeartbeatsThatChangeNothingBypassTheMainLoop(t *testing.T) {
 	for _, c := range []struct {
 		name     string

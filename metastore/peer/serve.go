@@ -41,6 +41,7 @@ func (t *Transport) serve(conn net.Conn) {
 		if request == nil || decodeMessage(body, request) != nil {
 			return
 		}
+		t.admitCandidate(request)
 		rpc := raft.RPC{Command: request}
 		if snapshot, follows := request.(*raft.InstallSnapshotRequest); follows {
 			rpc.Reader = &snapshotReader{conn: conn, content: io.LimitedReader{R: reader, N: snapshot.Size}}
@@ -125,9 +126,11 @@ func (t *Transport) changesNothing(heartbeat *raft.AppendEntriesRequest) bool {
 type Local interface {
 	CurrentTerm() uint64
 	State() raft.RaftState
+	LeaderWithID() (raft.ServerAddress, raft.ServerID)
+	GetConfiguration() raft.ConfigurationFuture
 }
 
-// SetLocal lets heartbeats bypass raft's main loop from now on.
+// SetLocal lets heartbeats bypass raft's main loop from now on, and admits unknown candidates.
 func (t *Transport) SetLocal(local Local) { t.local.Store(&local) }
 
 // SetHeartbeatHandler implements raft.Transport.

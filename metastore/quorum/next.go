@@ -49,11 +49,13 @@ const (
 	Demote
 	// Remove takes a server out.
 	Remove
+	// Resign transfers the leadership to the only other voter, which then demotes this one.
+	Resign
 )
 
 // String is the change's name in log lines and tests.
 func (k Kind) String() string {
-	return [...]string{"nothing", "readdress", "learn", "promote", "demote", "remove"}[k]
+	return [...]string{"nothing", "readdress", "learn", "promote", "demote", "remove", "resign"}[k]
 }
 
 // Change is one change of raft's configuration, with its reason. If there is nothing to change, the reason says what a
@@ -137,7 +139,9 @@ func promote(s State) Change {
 	}
 }
 
-// demote takes votes away that are not wanted any more, the leader's own last: it steps down with it.
+// demote takes votes away that are not wanted any more, the leader's own last: it steps down with it. The leader of two
+// voters resigns instead. If only its own log had its demotion, it could neither stand for election nor vote for the
+// other voter, whose log is shorter.
 func demote(s State) Change {
 	var last Change
 	for _, server := range s.Servers {
@@ -148,7 +152,9 @@ func demote(s State) Change {
 		if server.ID != s.Leader {
 			return change
 		}
-		last = change
+		if last = change; s.votes() == 2 {
+			last.Kind = Resign
+		}
 	}
 	return last
 }

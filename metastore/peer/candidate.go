@@ -1,0 +1,30 @@
+package peer
+
+import "github.com/hashicorp/raft"
+
+// admitCandidate lets a node without a leader vote for a candidate whose promotion it has missed. Raft requires that
+// (section 4.1 of Ongaro's dissertation), or a running majority may never elect a leader. The library rejects such a
+// candidate by its id, so the request gets the id of a known voter. The library uses that id for nothing else: it
+// records a vote by the candidate's address, and still compares terms and logs.
+func (t *Transport) admitCandidate(request any) {
+	var header *raft.RPCHeader
+	switch vote := request.(type) {
+	case *raft.RequestPreVoteRequest:
+		header = &vote.RPCHeader
+	case *raft.RequestVoteRequest:
+		header = &vote.RPCHeader
+	}
+	local := t.local.Load()
+	if header == nil || local == nil {
+		return
+	}
+	if leader, _ := (*local).LeaderWithID(); leader != "" {
+		return
+	}
+	for _, server := range (*local).GetConfiguration().Configuration().Servers {
+		if server.Suffrage == raft.Voter {
+			header.ID = []byte(server.ID)
+			return
+		}
+	}
+}
