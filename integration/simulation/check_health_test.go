@@ -61,8 +61,8 @@ func (t *tenure) follow(a *actor, s *sample) {
 
 func (t *tenure) length() time.Duration { return time.Since(time.Unix(0, t.since.Load())) }
 
-func namesAsSilent(findings []view.Finding, broker kafka.BrokerID) bool {
-	return slices.ContainsFunc(findings, func(f view.Finding) bool {
+func namesAsSilent(findings []view.HealthFinding, broker kafka.BrokerID) bool {
+	return slices.ContainsFunc(findings, func(f view.HealthFinding) bool {
 		return f.Check == "brokers_silent" && slices.Contains(f.Brokers, int32(broker))
 	})
 }
