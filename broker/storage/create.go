@@ -127,7 +127,10 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 		return nil, err
 	}
 	l = m.newLog(dir, tp, id, wanted.Config)
-	if err = m.moveIn(l, &wanted); err == nil {
+	if err = m.vacate(l); err == nil {
+		err = m.moveIn(l, &wanted)
+	}
+	if err == nil {
 		err = l.create(wanted.Restored)
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math"
 	"path"
@@ -101,12 +102,9 @@ func (d Deletion) follows(brokerEpoch int64) bool {
 	return brokerEpoch >= 0 && uint64(brokerEpoch) < d.Index
 }
 
+// park renames the directory of a closed log. If that fails, the log is parked under its old name, as unsure, until
+// OpenParked or the next start renames it.
 func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id kafka.TopicID, sure bool) error {
-	partition := kafka.TopicIDPartition{ID: id, Partition: tp.Partition}
-	if dir.err() != nil { // the next start renames it
-		m.noteParked(partition, &parked{tp: tp, dir: dir, folder: tp.String()})
-		return nil
-	}
 	name := asideName(tp, id, unsureFolderSuffix)
 	if sure {
 		name = asideName(tp, id, parkedFolderSuffix)
@@ -118,13 +116,50 @@ func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id
 	}
 	if err == nil {
 		from.name.Store(&name)
-		m.noteParked(partition, &parked{tp: tp, dir: dir, folder: name})
+	}
+	m.noteParked(kafka.TopicIDPartition{ID: id, Partition: tp.Partition},
+		&parked{tp: tp, dir: dir, folder: path.Base(from.path())})
+	if err == nil {
 		err = m.env.fs.SyncDir(dir.path)
 	}
 	if err != nil {
 		return storageError(fmt.Sprintf("keep the log %s of a deleted topic", from.path()), err)
 	}
 	return nil
+}
+
+// vacate keeps a new log out of the directory of an earlier topic with its name, which could not be renamed.
+func (m *Manager) vacate(l *Log) error {
+	folder := l.folder().path()
+	id, err := m.ownerOf(folder)
+	switch {
+	case err != nil || id.IsZero() || id == l.id:
+		return err
+	case m.findParked(kafka.TopicIDPartition{ID: id, Partition: l.topicPartition.Partition}) != nil:
+		return errors.New("the directory still has the last records of a deleted topic")
+	}
+	_, err = m.putAside(l.dir(), folder, l.topicPartition, id, "the log of a deleted topic")
+	return err
+}
+
+// ownerOf returns the topic id in a partition's directory, or zero if it is missing or corrupt.
+func (m *Manager) ownerOf(folder string) (kafka.TopicID, error) {
+	id, err := readPartitionMetadata(m.env.fs, folder)
+	var unread *fs.PathError
+	if errors.As(err, &unread) && !errors.Is(err, fs.ErrNotExist) {
+		return id, err
+	}
+	return id, nil
+}
+
+// hasFolder reports whether the directory of a parked log exists. A name that was not changed may be a new topic's.
+func (m *Manager) hasFolder(id kafka.TopicIDPartition, p *parked) (bool, error) {
+	folder := path.Join(p.dir.path, p.folder)
+	if p.folder != p.tp.String() {
+		return !m.isGone(folder), nil
+	}
+	owner, err := m.ownerOf(folder)
+	return owner == id.ID, err
 }
 
 func (m *Manager) noteParked(id kafka.TopicIDPartition, p *parked) {
@@ -141,7 +176,7 @@ func (m *Manager) Parked() []ParkedLog {
 	for _, id := range slices.SortedFunc(maps.Keys(m.parked), func(a, b kafka.TopicIDPartition) int {
 		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
 	}) {
-		list = append(list, ParkedLog{ID: id, Unsure: strings.HasSuffix(m.parked[id].folder, unsureFolderSuffix)})
+		list = append(list, ParkedLog{ID: id, Unsure: !strings.HasSuffix(m.parked[id].folder, parkedFolderSuffix)})
 	}
 	return list
 }
@@ -156,6 +191,15 @@ func (m *Manager) OpenParked(id kafka.TopicIDPartition) (l *Log, release func(),
 	}
 	if err := p.dir.err(); err != nil {
 		return nil, nil, err
+	}
+	if p.folder == p.tp.String() {
+		if found, err := m.hasFolder(id, p); !found {
+			return nil, nil, storageError(fmt.Sprintf("open the log of %s", id), cmp.Or(err, fs.ErrNotExist))
+		}
+		if err := m.park(p.dir, newFolder(p.dir.path, p.folder), p.tp, id.ID, false); err != nil {
+			return nil, nil, err
+		}
+		p = m.findParked(id)
 	}
 	saved := &savedLog{segments: map[int64]segmentState{}}
 	l = m.newLog(p.dir, p.tp, id.ID, Config{})
@@ -220,8 +264,12 @@ func (m *Manager) discardParked(id kafka.TopicIDPartition, p *parked) error {
 	if err := m.forgetDurably(keysOf(id.ID, id.Partition)); err != nil {
 		return fmt.Errorf("delete the log of the deleted partition %s: %w", p.tp, err)
 	}
-	if from := newFolder(p.dir.path, p.folder); p.dir.err() == nil && !m.isGone(from.path()) {
-		if err := m.moveToDeleted(p.dir.path, from, p.tp, 0); err != nil {
+	if p.dir.err() == nil {
+		found, err := m.hasFolder(id, p)
+		if found {
+			err = m.moveToDeleted(p.dir.path, newFolder(p.dir.path, p.folder), p.tp, 0)
+		}
+		if err != nil {
 			return p.dir.judge(err)
 		}
 	}

@@ -70,10 +70,9 @@ func (m *Manager) purgeFolder(dir *directory, name string, purge Purge) error {
 	if l, err := m.Log(tp); err == nil && l.folder().path() == folder {
 		return m.checkPurged(folder, min(purge.Below(Leftover{tp, l.id, false, folder}), l.LocalLogStartOffset()))
 	}
-	id, err := readPartitionMetadata(m.env.fs, folder) // if it is missing or corrupt, only the name counts
+	id, err := m.ownerOf(folder) // if it is missing or corrupt, only the name counts
 	leftover := Leftover{tp, id, m.isDisposable(name), folder}
-	var unread *fs.PathError
-	if leftover.Unused && errors.As(err, &unread) && !errors.Is(err, fs.ErrNotExist) {
+	if leftover.Unused && err != nil {
 		return err
 	}
 	switch err := m.checkPurged(folder, purge.Below(leftover)); {
