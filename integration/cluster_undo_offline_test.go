@@ -92,6 +92,14 @@ func TestAnOfflineReplicaOfADeletedTopicUploadsItsLastRecords(t *testing.T) {
 		c.begin(1)
 		c.expectBoth(c.recreate())
 	})
+	withOfflineReplica(t, "its directory cannot be renamed at startup", nil, func(c *offlineReplica) {
+		c.failRenames()
+		c.deleteTopic("t")
+		c.restart(1)
+		c.fault.Store(nil)
+		c.undoTopic("t", "")
+		c.expectWholeAgain("t", c.sent)
+	})
 	withOfflineReplica(t, "its directory cannot be renamed", nil, func(c *offlineReplica) {
 		c.failRenames()
 		c.expectBoth(c.recreate())

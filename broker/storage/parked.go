@@ -300,7 +300,11 @@ func (m *loader) takeUpParked(dir *directory, name string) error {
 func (m *loader) settleDeleted(dir *directory, tp kafka.TopicPartition, id kafka.TopicIDPartition) (bool, error) {
 	switch deletion := m.deletionOf(id); {
 	case deletion.Park && m.isHome(dir, id):
-		return true, m.park(dir, newFolder(dir.path, tp.String()), tp, id.ID, dir.wasClean && deletion.follows(dir.leftIn))
+		err := m.park(dir, newFolder(dir.path, tp.String()), tp, id.ID, dir.wasClean && deletion.follows(dir.leftIn))
+		if err != nil {
+			m.env.logger.Warn("failed to rename the log of a deleted topic, retrying later", "err", dir.judge(err))
+		}
+		return true, dir.err()
 	case deletion.Deleted, slices.Contains(deletion.FormerNames, tp.Topic):
 		return true, m.deleteOutdated(dir, tp.String(), tp, id)
 	}
