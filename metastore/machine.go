@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -82,7 +83,11 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		return responses
 	}
 	batch.Set(state.SpaceApplied, nil, encodeNumber(int64(next.Index)))
-	if err := batch.Commit(state.Unsynced); err != nil {
+	durability := state.Unsynced
+	if slices.ContainsFunc(updates, func(u update) bool { return u.delta.VotersChanged }) {
+		durability = state.Synced // an election needs their addresses, and the log is replayed only after it
+	}
+	if err := batch.Commit(durability); err != nil {
 		m.stop(err)
 		return m.refuseAll(responses)
 	}

@@ -34,6 +34,7 @@ const (
 type members struct {
 	store    *Store
 	reported chan struct{} // has room for one: there is a new report
+	resigned time.Time     // when this node last resigned for its removal; only run uses it
 
 	mu      sync.Mutex // guards the fields below
 	since   time.Time  // when this node began to lead
@@ -141,11 +142,15 @@ func (m *members) run() {
 	}
 }
 
+// resignInterval is many times the election that follows a failed transfer of the leadership.
+const resignInterval = 30 * time.Second
+
 // change makes one change after the other until there is none left.
 func (m *members) change(ctx context.Context) {
 	running := m.store.raft.Load()
 	for ctx.Err() == nil {
 		state := m.state(ctx, running.GetConfiguration().Configuration())
+		state.Resigned = time.Since(m.resigned) < resignInterval
 		next := quorum.Next(state)
 		if next.Kind == quorum.Nothing {
 			m.settle(state, next.Reason)
@@ -157,6 +162,9 @@ func (m *members) change(ctx context.Context) {
 		}
 		m.store.options.Logger.Info("changing metadata quorum membership",
 			"change", next.Kind.String(), "node", next.ID, "directory", next.Directory.String(), "reason", next.Reason)
+		if next.Kind == quorum.Resign {
+			m.resigned = time.Now()
+		}
 		if err := carryOut(running, next); err != nil {
 			m.store.options.Logger.Warn("failed to change metadata quorum membership",
 				"change", next.Kind.String(), "err", err)

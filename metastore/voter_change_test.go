@@ -3,11 +3,16 @@ package metastore
 import (
 	"bytes"
 	"log/slog"
+	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/peer"
 )
 
 func (c *cluster) removeVoter(id kafka.BrokerID) {
@@ -78,5 +83,107 @@ func TestTheLeaderOfTwoVotersIsRemovedDuringANetworkFault(t *testing.T) {
 
 		c.voting(3 - removed)
 		c.create(3-removed, "after")
+	})
+}
+
+func (c *cluster) settledVoters(count kafka.BrokerID) kafka.BrokerID {
+	var ids []kafka.BrokerID
+	for id := range count {
+		c.start(id + 1)
+		ids = append(ids, id+1)
+	}
+	c.ready()
+	c.voting(ids...)
+	c.create(1, "before")
+	time.Sleep(10 * time.Second)
+	return c.leader().id
+}
+
+func TestALeaderThatAcceptsNoNewConnectionsIsRemoved(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, c *cluster) {
+		removed := c.settledVoters(2)
+		_ = c.nodes[removed].store.options.Cluster.Listener.Close()
+		c.removeVoter(removed)
+		c.voting(3 - removed)
+		time.Sleep(5 * time.Second)
+		c.create(3-removed, "after")
+	})
+}
+
+// The request stands for the delayed TimeoutNow of an earlier leadership transfer.
+func TestADemotedNodeRejectsTheLeadership(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		c.settledVoters(3)
+		c.removeVoter(3)
+		c.voting(1, 2)
+		time.Sleep(5 * time.Second)
+		c.same("before")
+		sender := peer.NewTransport(dialOnly{c.leader().store.peers.Raft()}, time.Second)
+		defer sender.End()
+		defer sender.Close()
+		request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		target := peer.DirectoryAddress(c.nodes[3].store.Directory())
+		err := sender.TimeoutNow(serverID(3), target, request, &raft.TimeoutNowResponse{})
+		if err == nil || !strings.Contains(err.Error(), "not a voter") {
+			t.Errorf("the transfer returns %v", err)
+		}
+	})
+}
+
+func TestNewVotersElectALeaderAfterAPowerLoss(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		c.listening = voterList(5)
+		c.settledVoters(3)
+		for _, id := range []kafka.BrokerID{4, 5} {
+			c.start(id)
+			c.ready()
+			if err := c.leader().store.AddVoter(t.Context(), id, host(id)+":9093", time.Minute); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.voting(1, 2, 3, 4, 5)
+		c.same("before")
+		time.Sleep(10 * time.Minute)
+		for _, id := range c.runningIDs() {
+			c.crash(id)
+		}
+		c.start(3)
+		c.start(4)
+		c.start(5)
+		c.ready()
+		c.create(3, "after")
+	})
+}
+
+type dialOnly struct{ raft.StreamLayer }
+
+func (dialOnly) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+func (dialOnly) Close() error              { return nil }
+
+// Node 1 forgets the address of node 2 with its removal, so only node 2 can win an election.
+func TestTheRemovalOfALeaderThatIsNotInTheSettingsSurvivesARestart(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, c *cluster) {
+		c.listening = voterList(2)
+		c.settledVoters(1)
+		log := onDemotion(sync.OnceFunc(func() { c.cut(1, 2) }))
+		c.start(2, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+		if err := c.ready().store.AddVoter(t.Context(), 2, "n2:9093", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		c.voting(1, 2)
+		if err := c.leader().store.raft.Load().LeadershipTransfer().Error(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10300 * time.Millisecond)
+		c.removeVoter(2)
+		time.Sleep(10 * time.Second)
+		c.stop(1)
+		c.stop(2)
+		c.memory.Disconnect(host(1), host(2))
+		c.heal(1, 2)
+		c.start(1)
+		c.start(2)
+		c.voting(1)
+		c.create(1, "after")
 	})
 }

@@ -1,6 +1,11 @@
 package peer
 
-import "github.com/hashicorp/raft"
+import (
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
 
 // admitCandidate lets a node without a leader vote for a candidate whose promotion it has missed. Raft requires that
 // (section 4.1 of Ongaro's dissertation), or a running majority may never elect a leader. The library rejects such a
@@ -27,4 +32,17 @@ func (t *Transport) admitCandidate(request any) {
 			return
 		}
 	}
+}
+
+var errNoVoter = errors.New("this node is not a voter, and cannot take over the leadership")
+
+// isLateTransfer reports whether a request would make a demoted node stand for election, which the library allows.
+func (t *Transport) isLateTransfer(request any) bool {
+	local := t.local.Load()
+	if _, transfers := request.(*raft.TimeoutNowRequest); !transfers || local == nil {
+		return false
+	}
+	return slices.ContainsFunc((*local).GetConfiguration().Configuration().Servers, func(server raft.Server) bool {
+		return server.Address == t.LocalAddr() && server.Suffrage != raft.Voter
+	})
 }

@@ -74,6 +74,9 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	if t.suspended.Load() {
 		return nil, errSuspended
 	}
+	if t.isLateTransfer(rpc.Command) {
+		return nil, errNoVoter
+	}
 	t.handling.Add(1)
 	defer t.handling.Add(-1)
 	answers := make(chan raft.RPCResponse, 1)

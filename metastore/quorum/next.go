@@ -31,6 +31,7 @@ type State struct {
 	Wanted     []kafka.BrokerID
 	Peers      map[kafka.BrokerID]Peer
 	Registered []kafka.BrokerID // brokers, which follow the log for as long as they are registered
+	Resigned   bool             // the leader has resigned for its removal, and leads again
 }
 
 // Kind is what a change does.
@@ -141,7 +142,7 @@ func promote(s State) Change {
 
 // demote takes votes away that are not wanted any more, the leader's own last: it steps down with it. The leader of two
 // voters resigns instead. If only its own log had its demotion, it could neither stand for election nor vote for the
-// other voter, whose log is shorter.
+// other voter, whose log is shorter. It takes that risk if the other voter has failed to take over.
 func demote(s State) Change {
 	var last Change
 	for _, server := range s.Servers {
@@ -152,7 +153,7 @@ func demote(s State) Change {
 		if server.ID != s.Leader {
 			return change
 		}
-		if last = change; s.votes() == 2 {
+		if last = change; s.votes() == 2 && !s.Resigned {
 			last.Kind = Resign
 		}
 	}
