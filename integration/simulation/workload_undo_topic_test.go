@@ -90,7 +90,7 @@ type undoer struct {
 	partition    *partition
 	acknowledged int64     // the committed offset
 	asked        time.Time // for that commit
-	undone       int64     // DeletedAt of the last deletion that was undone
+	undone       []int64   // DeletedAt of the deletions that were undone
 }
 
 // writeOld writes a record that is old enough for the longest wait.
@@ -199,7 +199,7 @@ func (u *undoer) undo() error {
 			return err
 		}
 		at := slices.IndexFunc(list.Topics, func(t view.DeletedTopic) bool {
-			return t.Topic == name && t.DeletedAt != u.undone // a broker may not know of the last undo yet
+			return t.Topic == name && !slices.Contains(u.undone, t.DeletedAt) // a broker may have missed several undos
 		})
 		if at < 0 {
 			return errors.New("it is not listed")
@@ -215,7 +215,7 @@ func (u *undoer) undo() error {
 	}
 	u.tracef("%s is listed as %+v", name, *listed)
 	u.noteListing(listed)
-	u.undone = deletedAt
+	u.undone = append(u.undone, deletedAt)
 	body := fmt.Sprintf(`{"accept_loss":%t}`, listed.State == view.UndoUploading)
 	return u.call(oneOf(u.random, u.brokers()...), http.MethodPost, view.PathUndoTopic+"/"+name, body, nil)
 }
