@@ -14,6 +14,7 @@ type ProducerInfo struct {
 	LastTimestamp    int64 // of the newest batch; −1 without
 	CoordinatorEpoch int32 // −1 without
 	TxnStartOffset   int64 // of the open transaction; −1 without
+	HasRecords       bool  // false if all its records are known to be below the log start offset
 }
 
 // Producers lists the producers that are remembered, by id.
@@ -25,6 +26,7 @@ func (l *Log) Producers() []ProducerInfo {
 		infos = append(infos, ProducerInfo{
 			ProducerID: id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: p.timestamp,
 			CoordinatorEpoch: p.coordinatorEpoch, TxnStartOffset: p.txnFirstOffset,
+			HasRecords: p.mayHaveRecordsFrom(l.logStart.Load()),
 		})
 	}
 	slices.SortFunc(infos, func(a, b ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/cluster/link"
 )
 
 // The first copy has a hole at the gap until its log start offset has followed. The archive must not step over it.
@@ -25,6 +27,29 @@ func TestAGapEarlierInAChainCommitsNoAbortedRecordInAnArchive(t *testing.T) {
 		if got := archive.target.Read("t", readCommitted); strings.Contains(got, "aborted") {
 			t.Errorf("the committed records of the archive are %s, and its events %v", got, archive.status().Events)
 		}
+	})
+}
+
+// The copy misses the first marker, so to it the producer's next transaction begins below the log start offset.
+func TestATransactionAfterAGapHoldsBackThePromotion(t *testing.T) {
+	run(t, func(w *world) {
+		w.copyWords("a")
+		producer := w.source.begin("one", "t", "aborted")
+		w.awaitWords("0:a 1:aborted")
+		w.whileAway(func() {
+			w.Must(producer.EndTransaction(w.Ctx(), kgo.TryAbort))
+			time.Sleep(time.Second)
+			w.Must(w.source.deleteBelow(3), w.Send(w.source.Client(), "t", 0, "b"))
+		})
+		w.Must(producer.BeginTransaction(), w.Send(producer, "t", 0, "open"))
+		w.awaitWords("3:b 4:open")
+		_, err := w.target.links().Promote(w.Ctx(), link.Change{Link: "old", Timeout: 10 * time.Second})
+		if err == nil || !strings.Contains(err.Error(), "open transaction") {
+			w.Fatalf("the promotion returns %v", err)
+		}
+		w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
+		w.promote()
+		w.Equal("records", w.target.Read("t", readCommitted), "3:b 4:open")
 	})
 }
 

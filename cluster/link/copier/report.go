@@ -80,7 +80,7 @@ func openTransactions(log *storage.Log) (open []link.OpenTransaction) {
 	start, stable := log.LogStartOffset(), log.LastStableOffset()
 	for _, producer := range log.Producers() {
 		first := producer.TxnStartOffset
-		if first >= start || first >= 0 && stable == start && start < log.EndOffset() {
+		if first >= start || first >= 0 && (stable == start || producer.HasRecords) && start < log.EndOffset() {
 			open = append(open, link.OpenTransaction{
 				ProducerID: producer.ProducerID, ProducerEpoch: producer.Epoch, FirstOffset: first,
 				Timestamp: producer.LastTimestamp,
