@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -65,4 +67,25 @@ func TestUncommittedRecordsDoNotCountTowardsRetentionBytes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The follower gets the whole batch, and no later response mentions the quiet partition.
+func TestAFollowerThatFlushesAdoptsALogStartWithinABatch(t *testing.T) {
+	inCluster(t, 1, 0, []string{"firn.log.flush.policy=group"}, func(c *cluster) {
+		c.voters, c.brokers, c.logSyncs = []int{4}, []string{address(4)}, time.Millisecond
+		c.begin(1, 2, 3, 4)
+		c.createOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
+		c.stop(2)
+		c.batches("t", 0, 0, 40)
+		var below kadm.Offsets
+		below.AddOffset("t", 0, 30, -1)
+		must(c.t, try(c.admin().DeleteRecords(c.context(), below)).orFail(c.t).Error())
+		c.begin(2)
+		c.inSync("t")
+		c.sleep(5 * time.Second)
+		c.stop(1)
+		if start := c.offsetAt("t", 0, earliest); start != 30 {
+			t.Errorf("the new leader starts at %d, want 30", start)
+		}
+	})
 }

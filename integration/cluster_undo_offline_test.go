@@ -66,7 +66,9 @@ func (c *offlineReplica) failDirectory() {
 }
 
 func (c *offlineReplica) failRenames() {
-	c.failWhere(syscall.ENOSPC, func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, "/t-0") })
+	c.failWhere(syscall.ENOSPC, func(op vfs.Op) bool {
+		return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, "/t-0")
+	})
 }
 
 // recreate replaces t with a new topic while the fault lasts, and then ends the fault and writes to the new topic.

@@ -116,6 +116,13 @@ func (p *Partition) followBorders(log *storage.Log, answer Fetched) error {
 	if p.state.Load().tier != nil {
 		return nil // its start comes with the metadata
 	}
+	// A flush would raise the high watermark soon, but a fetch session does not repeat the log start offset.
+	if p.groupCommit() && log.HighWatermark() < min(answer.LogStartOffset, log.EndOffset()) {
+		if err := log.Flush(); err != nil {
+			return err
+		}
+		p.followHighWatermark()
+	}
 	if start := min(answer.LogStartOffset, log.HighWatermark()); start > log.LogStartOffset() {
 		return log.MoveLogStart(start)
 	}

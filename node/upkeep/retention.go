@@ -113,8 +113,8 @@ func (r *retainedLog) adjustForLink(state *retention.PartitionState) {
 	}
 }
 
-// uncommittedBytes returns the size of a leader's batches that are neither committed nor uploaded, if retention.bytes is
-// set. A partly committed segment that cannot be read counts as a whole.
+// uncommittedBytes returns the size of a leader's batches that are neither committed nor uploaded, if retention.bytes
+// is set. A partly committed segment that cannot be read counts as a whole.
 func uncommittedBytes(log *storage.Log, state *retention.PartitionState) (total int64) {
 	if state.Follower || state.Limits.Bytes == retention.Unlimited {
 		return 0
