@@ -47,6 +47,7 @@ func (s *Store) Run(ctx context.Context) error {
 
 	leadership := make(chan bool, 8)
 	transport := peer.NewTransport(s.peers.Raft(), transportTimeout)
+	transport.SetStores(peer.Stores{Log: s.log, Snapshots: s.snapshots})
 	s.machine.committed = transport.Committed
 	var log raft.LogStore = s.log
 	if s.options.Cluster != nil {

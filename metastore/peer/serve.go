@@ -81,31 +81,44 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	defer t.handling.Add(-1)
 	answers := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
-	requests, beating := t.requests, t.beating
-	args, appends := rpc.Command.(*raft.AppendEntriesRequest)
-	handle := t.heartbeat.Load()
-	if handle != nil && appends && isHeartbeat(args) && t.changesNothing(args) {
-		requests = nil
-	} else {
-		beating = nil
-	}
 	timeout := time.NewTimer(answerTimeout)
 	defer timeout.Stop()
-	select {
-	case requests <- rpc:
-	case beating <- struct{}{}:
+	args, appends := rpc.Command.(*raft.AppendEntriesRequest)
+	if handle := t.heartbeat.Load(); handle != nil && appends && isHeartbeat(args) && t.changesNothing(args) {
+		if err := send(t, t.beating, struct{}{}, timeout); err != nil {
+			return nil, err
+		}
 		(*handle)(rpc)
-		<-beating
-	case <-timeout.C:
-		return nil, errBusy
-	case <-t.closed:
-		return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
+		<-t.beating
+	} else {
+		if err := send(t, t.turn, struct{}{}, timeout); err != nil {
+			return nil, err
+		}
+		defer func() { <-t.turn }()
+		if response, err := t.skipRepeated(rpc); response != nil || err != nil {
+			return response, err
+		}
+		if err := send(t, t.requests, rpc, timeout); err != nil {
+			return nil, err
+		}
 	}
 	select {
 	case answer := <-answers:
 		return answer.Response, answer.Error
 	case <-t.closed:
 		return nil, fmt.Errorf("raft has stopped: %w", net.ErrClosed)
+	}
+}
+
+// send waits until a channel takes a value, the timeout expires or the transport closes.
+func send[T any](t *Transport, to chan<- T, value T, timeout *time.Timer) error {
+	select {
+	case to <- value:
+		return nil
+	case <-timeout.C:
+		return errBusy
+	case <-t.closed:
+		return fmt.Errorf("raft has stopped: %w", net.ErrClosed)
 	}
 }
 

@@ -35,12 +35,14 @@ type Transport struct {
 	sending  chan struct{} // has room for maxSending
 	closed   chan struct{}
 	beating  chan struct{} // has room for one: the heartbeat that raft is handling
+	turn     chan struct{} // has room for one: the other message that raft is handling
 	acks     Acks
 
 	suspended atomic.Bool
 	handling  atomic.Int32 // messages that raft has not responded to yet
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	local     atomic.Pointer[Local]
+	stores    atomic.Pointer[Stores]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
 
 	mu        sync.Mutex // guards the fields below
@@ -65,7 +67,7 @@ func NewTransport(stream raft.StreamLayer, timeout time.Duration) *Transport {
 	t := &Transport{
 		stream: stream, timeout: timeout, requests: make(chan raft.RPC), sending: make(chan struct{}, maxSending),
 		closed: make(chan struct{}), pool: map[raft.ServerAddress][]*lane{}, followers: map[raft.ServerAddress]*follower{},
-		away: map[raft.ServerID]chan struct{}{}, beating: make(chan struct{}, 1),
+		away: map[raft.ServerID]chan struct{}{}, beating: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 	t.spawn(t.accept)
 	return t
