@@ -61,9 +61,10 @@ func (t *tenure) follow(a *actor, s *sample) {
 
 func (t *tenure) length() time.Duration { return time.Since(time.Unix(0, t.since.Load())) }
 
-func namesAsSilent(findings []view.HealthFinding, broker kafka.BrokerID) bool {
+func namesAsSilent(findings []view.HealthFinding, isr []kafka.BrokerID) bool {
 	return slices.ContainsFunc(findings, func(f view.HealthFinding) bool {
-		return f.Check == "brokers_silent" && slices.Contains(f.Brokers, int32(broker))
+		return f.Check == "brokers_silent" &&
+			slices.ContainsFunc(isr, func(id kafka.BrokerID) bool { return slices.Contains(f.Brokers, int32(id)) })
 	})
 }
 
@@ -109,7 +110,7 @@ func (a *actor) expectCritical(stalled placed, asked stall, controller *tenure) 
 		return
 	}
 	n := oneOf(a.random, brokers...)
-	process := n.serving()
+	process, led := n.serving(), controller.length()
 	health := product.Inspect(process).Health(context.Background())
 	time.Sleep(a.session)
 	s := a.sample()
@@ -119,7 +120,8 @@ func (a *actor) expectCritical(stalled placed, asked stall, controller *tenure) 
 	for _, p := range s.partitions {
 		if now, still := stalledAt(p); p.id == stalled.id && p.Epoch == stalled.Epoch && still && now == asked.highWatermark {
 			a.reach(healthWhileStalled, 1)
-			awaitsFencing := controller.length() <= a.session+time.Second && namesAsSilent(health.Findings, p.Leader)
+			awaitsFencing := min(led, controller.length()) <= a.session+time.Second &&
+				namesAsSilent(health.Findings, stalled.ISR)
 			if health.Status != view.Critical && !awaitsFencing {
 				a.failf("%v has committed nothing for %v, with the logs %v, and the health by %v is %s: %+v", p.placed,
 					healthDelay, p.replicas, n, health.Status, health.Findings)

@@ -41,8 +41,10 @@ func (a *actor) awaitWhole() (s *sample) {
 				}
 				// Without tiered storage, a former leader may have applied retention further than its successor.
 				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
-				if !sameStart || r.HighWatermark != leader.End || r.End != leader.End ||
-					r.LastStable != max(leader.LastStable, r.LogStart) {
+				// A follower may have a transaction whose marker was lost, and whose records the leader had compacted away.
+				sameStable := r.LastStable == max(leader.LastStable, r.LogStart) ||
+					r.LastStable < leader.LastStable && a.compactedAndLost(p.placed)
+				if !sameStart || !sameStable || r.HighWatermark != leader.End || r.End != leader.End {
 					return fmt.Errorf("%v has the logs %v; the last stable offset is %d on the leader and %d on %v", p.placed,
 						p.replicas, leader.LastStable, r.LastStable, r.on)
 				}
@@ -60,6 +62,10 @@ func (a *actor) compareReplicas() {
 			a.failf("%v: %v", p.placed, err)
 		}
 	}
+}
+
+func (a *actor) compactedAndLost(p placed) bool {
+	return a.hasHoles(p.id.ID) && a.mayHaveLost(p.topic, p.id.Partition)
 }
 
 func (a *actor) compareCopies(p sampled) error {
@@ -80,7 +86,8 @@ func (a *actor) compareCopies(p sampled) error {
 		if whole.start != r.LogStart {
 			return fmt.Errorf("%v serves only %v", r, whole)
 		}
-		err = errors.Join(expectEpochs(r, whole), expectAborted(whole, local, r.LastStable, nil), a.expectProducers(r, whole))
+		err = errors.Join(expectEpochs(r, a.withKnownEpochs(p.placed, r, whole)),
+			expectAborted(whole, local, r.LastStable, nil), a.expectProducers(r, whole))
 		if err != nil {
 			return err
 		}
@@ -90,7 +97,7 @@ func (a *actor) compareCopies(p sampled) error {
 	if err := expectAborted(served[0], remote, remote.end, replaced); err != nil {
 		return err
 	}
-	if compacted && a.mayHaveLost(p.topic, p.id.Partition) {
+	if a.compactedAndLost(p.placed) {
 		return sameRecords(copies) // one replica may have removed a value for a later one that was then lost
 	}
 	if compacted {
@@ -175,6 +182,18 @@ func sameLatestValues(served []logCopy) error {
 		}
 	}
 	return nil
+}
+
+// withKnownEpochs omits the remote batches before the first one that a replica has copied again after a loss. The source
+// of a link may have compacted them away by then.
+func (a *actor) withKnownEpochs(p placed, r seenReplica, served logCopy) logCopy {
+	epochs := r.Epochs()
+	if topic, _ := a.newestImage().HeadingByID(p.id.ID); topic.Link != nil && len(epochs) > 0 && a.compactedAndLost(p) {
+		served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
+			return batch.NextOffset() <= min(epochs[0].StartOffset, r.LocalStart)
+		})
+	}
+	return served
 }
 
 // expectEpochs compares a replica's leader epoch cache with the batches that it serves.
