@@ -188,7 +188,7 @@ func sameLatestValues(served []logCopy) error {
 // of a link may have compacted them away by then.
 func (a *actor) withKnownEpochs(p placed, r seenReplica, served logCopy) logCopy {
 	epochs := r.Epochs()
-	if topic, _ := a.newestImage().HeadingByID(p.id.ID); topic.Link != nil && len(epochs) > 0 && a.compactedAndLost(p) {
+	if topic, _ := a.newestImage().HeadingByID(p.id.ID); topic.Link != nil && len(epochs) > 0 && a.hasHoles(p.id.ID) {
 		served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
 			return batch.NextOffset() <= min(epochs[0].StartOffset, r.LocalStart)
 		})
