@@ -74,8 +74,11 @@ func (s *Store) recoverFromSnapshot(applied uint64, newest *raft.SnapshotMeta) e
 	case last > newest.Index && first > newest.Index+1:
 		return fmt.Errorf("the metadata log in %s starts at %d, but its snapshot ends at %d: restore the directory as it was",
 			s.options.Dir, first, newest.Index)
-	case applied >= newest.Index:
+	case applied > newest.Index:
 		return nil
+	}
+	if err := s.dropReplacedLog(newest); err != nil || applied == newest.Index {
+		return err
 	}
 	// The snapshot's index counts entries that are no commands, too: only its header tells what its state has applied.
 	_, source, err := s.snapshots.Open(newest.ID)
@@ -88,6 +91,25 @@ func (s *Store) recoverFromSnapshot(applied uint64, newest *raft.SnapshotMeta) e
 	}
 	s.restoreAtStart = applied < index
 	return s.clearUnfinished(applied)
+}
+
+// dropReplacedLog completes the installation of a snapshot: it deletes a log that the snapshot does not belong to. Such
+// a log may have entries that were never committed.
+func (s *Store) dropReplacedLog(newest *raft.SnapshotMeta) error {
+	first, last := s.logRange()
+	if last == 0 {
+		return nil
+	}
+	if last >= newest.Index {
+		var entry raft.Log
+		switch err := s.log.GetLog(newest.Index, &entry); {
+		case errors.Is(err, raft.ErrLogNotFound): // the log continues after the snapshot
+			return nil
+		case err != nil || entry.Term == newest.Term:
+			return err
+		}
+	}
+	return s.log.DeleteRange(first, last)
 }
 
 // clearUnfinished empties the replicated spaces if a restore was cut short: it removed the applied index first.

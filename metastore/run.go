@@ -47,7 +47,6 @@ func (s *Store) Run(ctx context.Context) error {
 
 	leadership := make(chan bool, 8)
 	transport := peer.NewTransport(s.peers.Raft(), transportTimeout)
-	transport.SetStores(peer.Stores{Log: s.log, Snapshots: s.snapshots})
 	s.machine.committed = transport.Committed
 	var log raft.LogStore = s.log
 	if s.options.Cluster != nil {
@@ -59,6 +58,7 @@ func (s *Store) Run(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("start the metadata quorum: %w", err), transport.Close())
 	}
 	transport.SetLocal(quorum)
+	transport.SetHistory(quorum, s.log)
 	s.acks = transport.Acks()
 	s.raft.Store(quorum)
 	err = s.serve(ctx, quorum, transport, leadership)

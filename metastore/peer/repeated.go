@@ -1,8 +1,10 @@
 package peer
 
 import (
+	"errors"
 	"io"
 	"slices"
+	"strconv"
 
 	"github.com/hashicorp/raft"
 )
@@ -11,66 +13,66 @@ import (
 // library rejects entries that follow a snapshot once it has later ones, and then installs that snapshot again. That
 // discards acknowledged entries, and it panics when it misses them.
 
-// Stores are those of the raft that a transport serves.
-type Stores struct {
-	Log       raft.LogStore
-	Snapshots raft.SnapshotStore
+// history is what the local raft has.
+type history struct {
+	raft *raft.Raft
+	log  raft.LogStore
 }
 
-// SetStores makes repeated messages harmless from now on.
-func (t *Transport) SetStores(stores Stores) { t.stores.Store(&stores) }
+// SetHistory makes repeated messages harmless from now on.
+func (t *Transport) SetHistory(local *raft.Raft, log raft.LogStore) {
+	t.history.Store(&history{local, log})
+}
 
 // skipRepeated removes from a message what this node already has. It returns a response if raft must not get the
 // message. Raft must not be handling another one.
 func (t *Transport) skipRepeated(rpc raft.RPC) (response any, err error) {
-	stores := t.stores.Load()
-	if stores == nil {
+	h := t.history.Load()
+	if h == nil {
 		return nil, nil
 	}
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		return nil, stores.trim(request)
+		return nil, h.trim(request)
 	case *raft.InstallSnapshotRequest:
-		if has, err := stores.has(request.LastLogIndex, request.LastLogTerm); !has {
+		if has, err := h.has(request.LastLogIndex, request.LastLogTerm); !has {
 			return nil, err
 		}
-		installed := &raft.InstallSnapshotResponse{Term: request.Term, Success: true}
-		if local := t.local.Load(); local != nil {
-			installed.Term = max(request.Term, (*local).CurrentTerm())
-		}
 		_, err := io.Copy(io.Discard, rpc.Reader)
-		return installed, err
+		return &raft.InstallSnapshotResponse{Term: max(request.Term, h.raft.CurrentTerm()), Success: true}, err
 	}
 	return nil, nil
 }
 
 // has reports whether the log or the newest snapshot includes an entry, and thus all before it.
-func (s *Stores) has(index, term uint64) (bool, error) {
+func (h *history) has(index, term uint64) (bool, error) {
 	var entry raft.Log
-	if s.Log.GetLog(index, &entry) == nil && entry.Term == term {
+	if h.log.GetLog(index, &entry) == nil && entry.Term == term {
 		return true, nil
 	}
-	end, err := s.snapshotWith(index, term)
+	end, err := h.snapshotWith(index, term)
 	return end > 0, err
 }
 
 // snapshotWith returns the index of the newest snapshot if that includes an entry of a leader, or 0. A higher term at a
 // lower index is that of a recovered quorum, whose history replaces this one.
-func (s *Stores) snapshotWith(index, term uint64) (uint64, error) {
-	snapshots, err := s.Snapshots.List()
-	if err != nil || len(snapshots) == 0 || index > snapshots[0].Index || term > snapshots[0].Term {
+func (h *history) snapshotWith(index, term uint64) (uint64, error) {
+	stats := h.raft.Stats() // the snapshot store also has one that raft has failed to restore
+	lastIndex, indexErr := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
+	lastTerm, termErr := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	if err := errors.Join(indexErr, termErr); err != nil || index > lastIndex || term > lastTerm {
 		return 0, err
 	}
-	return snapshots[0].Index, nil
+	return lastIndex, nil
 }
 
 // trim makes a request continue the newest snapshot if that includes its previous entry.
-func (s *Stores) trim(request *raft.AppendEntriesRequest) error {
-	last, err := s.Log.LastIndex()
+func (h *history) trim(request *raft.AppendEntriesRequest) error {
+	last, err := h.log.LastIndex()
 	if err != nil || isHeartbeat(request) || last > 0 && request.PrevLogEntry == last {
 		return err
 	}
-	end, err := s.snapshotWith(request.PrevLogEntry, request.PrevLogTerm)
+	end, err := h.snapshotWith(request.PrevLogEntry, request.PrevLogTerm)
 	if end == 0 {
 		return err
 	}

@@ -42,7 +42,7 @@ type Transport struct {
 	handling  atomic.Int32 // messages that raft has not responded to yet
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	local     atomic.Pointer[Local]
-	stores    atomic.Pointer[Stores]
+	history   atomic.Pointer[history]
 	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
 
 	mu        sync.Mutex // guards the fields below
