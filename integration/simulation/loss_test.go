@@ -222,11 +222,15 @@ func (h *history) followComparison(before *image.Partition) {
 	}
 }
 
-// followRemoval notices a reassignment that leaves only replicas that have lost power, before the controller knows of
-// that. Unless its flush policy is os, their leader must flush first.
+// followRemoval notices a reassignment, or an ISR change that the leader had requested, that leaves only replicas that
+// have lost power, before the controller knows of that. Unless its flush policy is os, their leader must flush first.
 func (h *history) followRemoval(before *image.Partition) {
 	leader, found := h.model.newest.Broker(h.spec.Leader)
-	removed := func(id kafka.BrokerID) bool { return !slices.Contains(h.spec.Replicas, id) }
+	requested := h.spec.Epoch == before.Epoch && len(h.spec.Witnesses) == 0
+	removed := func(id kafka.BrokerID) bool {
+		follower, alive := h.model.newest.Alive(id)
+		return !slices.Contains(h.spec.Replicas, id) || requested && alive && !follower.Sick() && !h.spec.CountsOn(id)
+	}
 	if !found || command.Flush(leader.Flush) != command.FlushNever || !slices.ContainsFunc(before.ISR, removed) {
 		return
 	}
