@@ -213,12 +213,14 @@ func (p *flushSegment) writeIndexes(fsys vfs.FS) error {
 	if err != nil || len(p.indexes.aborted) == 0 { // without any there is no file, as in Kafka
 		return err
 	}
-	return writeTail(fsys, p.segment.path(txnIndexSuffix), p.indexes.aborted, p.indexes.abortedOnDisk, p.sealed)
+	// Unlike the others, this index is not compared with the batches when it is used, so it must never be torn.
+	sync := p.sealed || p.indexes.abortedOnDisk < len(p.indexes.aborted)
+	return writeTail(fsys, p.segment.path(txnIndexSuffix), p.indexes.aborted, p.indexes.abortedOnDisk, sync)
 }
 
-// writeTail brings a file that holds the first onDisk bytes of data up to all of them. A sealed segment's index is
-// synced and has no more bytes than that, whatever an earlier life of the segment left behind.
-func writeTail(fsys vfs.FS, name string, data []byte, onDisk int, sealed bool) error {
+// writeTail brings a file that holds the first onDisk bytes of data up to all of them. It then has no
+// more bytes than that, whatever an earlier life of the segment left behind.
+func writeTail(fsys vfs.FS, name string, data []byte, onDisk int, sync bool) error {
 	file, err := fsys.OpenReadWrite(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && onDisk == 0 {
 		if file != nil {
@@ -233,7 +235,7 @@ func writeTail(fsys vfs.FS, name string, data []byte, onDisk int, sealed bool) e
 	if onDisk < len(data) {
 		_, err = file.WriteAt(data[onDisk:], int64(onDisk))
 	}
-	if err == nil && sealed {
+	if err == nil && sync {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())

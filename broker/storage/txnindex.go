@@ -78,6 +78,7 @@ func checkTransactionIndex(data []byte, baseOffset, endOffset int64) error {
 	if err != nil || len(entries) == 0 {
 		return err
 	}
+	baseOffset = max(baseOffset, 1) // a marker follows a record, so an entry of zeros is invalid
 	if first, last := entries[0].LastOffset, entries[len(entries)-1].LastOffset; first < baseOffset || last >= endOffset {
 		return fmt.Errorf("markers at offsets %d to %d are not within [%d, %d)", first, last, baseOffset, endOffset)
 	}
