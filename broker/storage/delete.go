@@ -73,6 +73,7 @@ func (l *Log) leave() time.Duration {
 	if l.offline.Load() != nil {
 		l.env.metrics.offlineLogs.Dec()
 	}
+	defer l.awaitCheckpoint() // it would restore the keys that the caller deletes
 	return l.retire()
 }
 

@@ -303,6 +303,7 @@ func (l *Log) saveSealed(pending pendingState) error {
 			return storageError(fmt.Sprintf("save the producer state of %s", l.topicPartition), err)
 		}
 	}
+	l.awaitCheckpoint() // it may describe the segment as active
 	l.mu.Lock()
 	state := pending.segment.saved()
 	l.mu.Unlock()

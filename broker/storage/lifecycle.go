@@ -20,9 +20,26 @@ func (l *Log) stateToSave() savedState {
 // saveCheckpoint tells the state database where the log stands, if that has changed. The active segment's state goes
 // with it for the sake of its append times.
 func (l *Log) saveCheckpoint() error {
+	l.saving <- struct{}{}
+	defer func() { <-l.saving }()
 	if !l.unsaved.Swap(false) {
 		return nil // of ten thousand logs most are quiet
 	}
+	err := l.writeCheckpoint()
+	if err != nil {
+		l.unsaved.Store(true)
+	}
+	return err
+}
+
+// awaitCheckpoint waits for a saveCheckpoint that may have read the log's state before the caller changed it.
+func (l *Log) awaitCheckpoint() {
+	l.saving <- struct{}{}
+	<-l.saving
+}
+
+// writeCheckpoint needs the saving token.
+func (l *Log) writeCheckpoint() error {
 	l.mu.Lock()
 	if l.closed || l.Err() != nil {
 		l.mu.Unlock()
@@ -31,7 +48,6 @@ func (l *Log) saveCheckpoint() error {
 	now, active := l.stateToSave(), l.active()
 	state := active.saved()
 	saveCheckpoint, saveState := now != l.saved, state != l.savedActive && state.Size > 0
-	l.saved, l.savedActive = now, state
 	l.mu.Unlock()
 
 	if saveState {
@@ -44,6 +60,7 @@ func (l *Log) saveCheckpoint() error {
 			return fmt.Errorf("save the checkpoint of %s: %w", l.topicPartition, err)
 		}
 	}
+	l.saved, l.savedActive = now, state
 	if saveState || saveCheckpoint {
 		l.env.unsynced.Store(true)
 	}

@@ -275,6 +275,7 @@ func (m *Manager) newLog(dir *directory, tp kafka.TopicPartition, id kafka.Topic
 		flushing:       make(chan struct{}, 1),
 		swapping:       make(chan struct{}, 1),
 		ruling:         make(chan struct{}, 1),
+		saving:         make(chan struct{}, 1),
 		epoch:          kafka.NoLeaderEpoch,
 		config:         config.withDefaults(),
 		rolled:         nothingRolled,

@@ -53,6 +53,11 @@ type Log struct {
 	// ruling holds one token while a leadership begins or ends, and while the log is changed in the name of a leader
 	// elsewhere. It is taken after flushing.
 	ruling chan struct{}
+	// saving holds one token while a checkpoint is read and written, so that none overwrites a newer one. It is taken
+	// after ruling, and guards saved and savedActive.
+	saving      chan struct{}
+	saved       savedState // what the state database has
+	savedActive segmentState
 
 	mu                sync.Mutex // guards the fields below and the marked ones of segments
 	config            Config
@@ -76,8 +81,6 @@ type Log struct {
 	folderUnsynced    bool  // a new file's directory entry may not be durable
 	parentUnsynced    bool  // the folder's own entry may not be durable
 	pendingStates     []pendingState
-	saved             savedState // what the state database has
-	savedActive       segmentState
 }
 
 // noUnstable is larger than any offset.
