@@ -108,3 +108,15 @@ func (l *Log) beginAnew() error {
 	}
 	return deleteKeys(l.env.store, l.keys, checkpointKind, homeKind)
 }
+
+// dropMisplaced gives up a log that the controller has assigned to another directory since Load opened it.
+func (m *Manager) dropMisplaced(wanted NewLog) error {
+	m.mu.Lock()
+	l := m.logs[wanted.TopicPartition]
+	m.mu.Unlock()
+	if l == nil || l.id != wanted.TopicID || wanted.Directory.IsZero() || l.DirectoryID() == wanted.Directory ||
+		m.serving(wanted.Directory) == nil || m.Unsettled(l.partition()) || l.belongsHere() {
+		return nil
+	}
+	return m.GiveUp(l.topicPartition, l.id, l.DirectoryID())
+}

@@ -102,7 +102,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 		return nil, err
 	}
 	if wanted.Replaceable {
-		if err := m.dropDamaged(tp); err != nil {
+		if err := errors.Join(m.dropDamaged(tp), m.dropMisplaced(wanted)); err != nil {
 			return nil, err
 		}
 	}

@@ -60,3 +60,25 @@ func TestADamagedLogBeginsAnewWhereOtherReplicasHaveItsRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestALogThatIsAssignedToAnotherDirectoryDuringStartupIsReplaced(t *testing.T) {
+	v := newMover(t, Config{})
+	defer closeManager(t, v.Manager)
+	fillFollower(t, v.log)
+	wanted := NewLog{TopicPartition: testTopic, TopicID: testID, Directory: v.new, Replaceable: true, Copied: true}
+	if _, err := v.createLog(wanted); err == nil {
+		t.Fatal("outdated metadata has replaced the log")
+	}
+	v.named, wanted.Replaceable = v.new, false
+	if _, err := v.createLog(wanted); err == nil {
+		t.Fatal("a log that the cluster may need was replaced")
+	}
+	wanted.Replaceable = true
+	l, err := v.createLog(wanted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if l.DirectoryID() != v.new || l.EndOffset() != 0 {
+		t.Errorf("the log is in %s and ends at %d", l.dir().path, l.EndOffset())
+	}
+}
