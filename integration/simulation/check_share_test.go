@@ -71,7 +71,9 @@ func (q *queueLedger) delivered(a *actor, r *kgo.Record, asked time.Time) {
 
 // drain accepts the rest of the partition.
 func (q *queueLedger) drain(a *actor) {
-	open := a.readCommitted(q.partition).records
+	all := a.readCommitted(q.partition)
+	q.partition.judge(a, all) // the ledger learns the offset of an acks=1 record only when it is read
+	open := all.records
 	a.within(2*time.Minute, "the share group finishes all records", func() error {
 		m := q.newMember(a)
 		defer m.client.Close()
