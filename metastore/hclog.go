@@ -29,7 +29,7 @@ func (l raftLogger) Log(level hclog.Level, message string, args ...any) {
 	if isAboutConnections(message) || isUsual(message) || target == slog.LevelWarn && isClosed(l.stopping) {
 		target = slog.LevelDebug
 	} else if message == "failed to contact" { // also after a clean shutdown; the controller warns of a lost broker
-		target = slog.LevelInfo
+		target = min(target, slog.LevelInfo)
 	}
 	if !l.logger.Enabled(context.Background(), target) {
 		return

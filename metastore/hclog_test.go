@@ -30,6 +30,8 @@ func TestRaftSpeaksThroughTheStructuredLog(t *testing.T) {
 	named.Trace("tracing")
 	named.Error("failed to heartbeat to", "error", io.EOF)
 	named.Warn("rejecting pre-vote request since we have a leader")
+	named.Warn("failed to contact")
+	named.Debug("failed to contact")
 	close(stopping)
 	named.Warn("the others are away")
 	named.Error("broken")
@@ -39,6 +41,8 @@ level=DEBUG msg="raft: plain" peer=Leader
 level=DEBUG msg="raft: tracing" peer=Leader
 level=DEBUG msg="raft: failed to heartbeat to" peer=Leader error=EOF
 level=DEBUG msg="raft: rejecting pre-vote request since we have a leader" peer=Leader
+level=INFO msg="raft: failed to contact" peer=Leader
+level=DEBUG msg="raft: failed to contact" peer=Leader
 level=DEBUG msg="raft: the others are away" peer=Leader
 level=ERROR msg="raft: broken" peer=Leader
 `
