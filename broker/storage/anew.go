@@ -10,7 +10,8 @@ import (
 // state database has the directory to which each log belongs. So this is told from a folder that somebody has removed,
 // which must not look like an empty log; also if the broker crashes before the partition has begun anew.
 
-// GiveUp lets go of a log that belongs to another directory from now on. Its files stay as they are.
+// GiveUp lets go of a log that belongs to another directory from now on. A healthy log is renamed to a stray
+// directory, which an erasure can remove. The files of an offline log stay as they are.
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
 	l := m.logs[tp]
@@ -33,11 +34,15 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 	if err := m.env.setHome(keys, from); err != nil {
 		return fmt.Errorf("discard the log of %s: %w", tp, err)
 	}
-	return nil
+	if l == nil || l.Err() != nil {
+		return nil
+	}
+	_, err := m.putAside(l.dir(), l.folder().path(), tp, id, "an outdated copy of a log")
+	return err
 }
 
 func (e *environment) setHome(keys logKeys, directory kafka.UUID) error {
-	e.unsynced.Store(true)
+	defer e.unsynced.Store(true)
 	return e.store.Set(keys.kind(homeKind), appendHome(directory))
 }
 

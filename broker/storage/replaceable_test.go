@@ -81,4 +81,8 @@ func TestALogThatIsAssignedToAnotherDirectoryDuringStartupIsReplaced(t *testing.
 	if l.DirectoryID() != v.new || l.EndOffset() != 0 {
 		t.Errorf("the log is in %s and ends at %d", l.dir().path, l.EndOffset())
 	}
+	purge := Purge{Below: func(Leftover) int64 { return 6 }, Spare: func(Leftover) (bool, error) { return false, nil }}
+	if err := v.PurgeLeftovers(purge); err != nil {
+		t.Errorf("the old copy blocks an erasure: %v", err)
+	}
 }
