@@ -231,11 +231,15 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 		return unknownOffset, fmt.Errorf("delete records of %s below %d with high watermark %d: %w",
 			p.topicPartition, offset, highWatermark, kafka.OffsetOutOfRange)
 	}
-	if start := log.ShownStartOffset(); offset <= start {
-		return start, nil
+	if offset > log.ShownStartOffset() {
+		err = p.MoveLogStart(ctx, offset)
 	}
-	if err := p.MoveLogStart(ctx, offset); err != nil {
+	start := max(offset, log.ShownStartOffset())
+	if err == nil {
+		err = log.SyncLogStart() // a retry must not succeed before the first attempt is durable
+	}
+	if err != nil {
 		return unknownOffset, fmt.Errorf("delete records of %s: %w", p.topicPartition, err)
 	}
-	return max(offset, log.ShownStartOffset()), nil
+	return start, nil
 }

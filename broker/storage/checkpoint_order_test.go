@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,7 +12,7 @@ import (
 
 // stallingStore delays the next Set after stall is set, until resume is closed.
 type stallingStore struct {
-	*memoryStore
+	Store
 	stall  atomic.Bool
 	resume chan struct{}
 }
@@ -20,7 +21,45 @@ func (s *stallingStore) Set(key, value []byte) error {
 	if s.stall.Swap(false) {
 		<-s.resume
 	}
-	return s.memoryStore.Set(key, value)
+	return s.Store.Set(key, value)
+}
+
+// overtake runs second as far as it gets while first is stalled in a write to the state database, and finishes both.
+func overtake(t *testing.T, m *Manager, first, second func() error) {
+	t.Helper()
+	store := &stallingStore{Store: m.env.store, resume: make(chan struct{})}
+	store.stall.Store(true)
+	m.env.store = store
+	interleave(t, store.resume, first, second)
+}
+
+// overtakeSync is overtake with first stalled in a sync of the state database.
+func overtakeSync(t *testing.T, m *Manager, first, second func() error) {
+	t.Helper()
+	resume, syncStore := make(chan struct{}), m.env.syncStore
+	var stalled atomic.Bool
+	m.env.syncStore = func() error {
+		if !stalled.Swap(true) {
+			<-resume
+		}
+		return syncStore()
+	}
+	interleave(t, resume, first, second)
+}
+
+func interleave(t *testing.T, resume chan struct{}, steps ...func() error) {
+	t.Helper()
+	var running sync.WaitGroup
+	for _, step := range steps {
+		running.Go(func() {
+			if err := step(); err != nil {
+				t.Error(err)
+			}
+		})
+		synctest.Wait()
+	}
+	close(resume)
+	running.Wait()
 }
 
 // fillFollower appends and flushes offsets 0 to 5, two in each segment.
@@ -63,20 +102,7 @@ func TestASlowPeriodicCheckpointDoesNotOverwriteANewerOne(t *testing.T) {
 				m, l := d.open(t, Config{SegmentMs: 1000})
 				defer closeManager(t, m)
 				fillFollower(t, l)
-				store := &stallingStore{memoryStore: d.store, resume: make(chan struct{})}
-				store.stall.Store(true)
-				m.env.store = store
-				var running sync.WaitGroup
-				for _, step := range []func() error{m.checkpoint, func() error { return c.change(m, l) }} {
-					running.Go(func() {
-						if err := step(); err != nil {
-							t.Error(err)
-						}
-					})
-					synctest.Wait()
-				}
-				close(store.resume)
-				running.Wait()
+				overtake(t, m, m.checkpoint, func() error { return c.change(m, l) })
 				if saved, err := l.loadSavedState(); err != nil || saved != c.want {
 					t.Errorf("the checkpoint is %+v, want %+v: %v", saved, c.want, err)
 				}
@@ -101,4 +127,43 @@ func TestAFailedCheckpointIsWrittenByTheNextAttempt(t *testing.T) {
 	if saved, err := l.loadSavedState(); err != nil || saved.FlushedOffset != 6 {
 		t.Errorf("the checkpoint is %+v: %v", saved, err)
 	}
+}
+
+func TestSlowRetentionSparesTheSegmentThatATruncationCreates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{store: newMemoryStore(), fs: vfs.NewMem()}
+		m, l := d.open(t, Config{SegmentMs: 1000})
+		fillFollower(t, l)
+		overtakeSync(t, m, func() error { _, err := l.MoveLocalStart(4, "retention"); return err }, func() error {
+			truncated := l.TruncateAs(0, 2)
+			_, appended := l.AppendFetched(0, sent(batchOf(2, 9000), 2, 0))
+			return errors.Join(truncated, appended, l.Flush())
+		})
+		closeManager(t, m)
+		m, l = d.open(t, Config{})
+		defer closeManager(t, m)
+		if start, end := l.LocalLogStartOffset(), l.EndOffset(); start != 2 || end != 4 {
+			t.Errorf("after a restart the log has [%d, %d)", start, end)
+		}
+	})
+}
+
+func TestSyncLogStartSucceedsOnlyIfTheOffsetIsDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{store: newMemoryStore(), fs: vfs.NewMem()}
+		m, l := d.open(t, Config{})
+		fillFollower(t, l)
+		overtakeSync(t, m, func() error { return l.MoveLogStart(3) }, func() error {
+			synced := l.SyncLogStart()
+			saved, err := parseSavedState([]byte(d.store.durable[string(l.keys.kind(checkpointKind))]))
+			if saved.LogStartOffset != 3 {
+				t.Errorf("the durable checkpoint is %+v", saved)
+			}
+			return errors.Join(synced, err)
+		})
+		closeManager(t, m)
+		if errors.Join(l.MoveLogStart(5), l.SyncLogStart()) == nil {
+			t.Error("a closed log reports a durable log start offset")
+		}
+	})
 }

@@ -78,6 +78,7 @@ func (l *Log) close() error {
 	defer l.holdSegments()()
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
+	defer l.awaitCheckpoint()
 	if err := l.Err(); err != nil {
 		l.retire()
 		return err

@@ -44,6 +44,8 @@ type Log struct {
 	uploadsHeld   atomic.Bool  // see HoldUploads
 	cleaned       atomic.Pointer[[copies]Cleaned]
 
+	unsyncedStarts atomic.Int32 // how many moves of the log start offset are visible, but not yet durable
+
 	// flushing holds one token while a flush, a truncation or the removal of the log is under way: they exclude each
 	// other, and they wait for the disk, which nobody may do with mu.
 	flushing chan struct{}

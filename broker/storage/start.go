@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 )
 
 // MoveLogStart moves the log start offset forward, at most to the high watermark: DeleteRecords, retention and the
-// start of the remote part do. It is durable on return. Files go later, by MoveLocalStart.
+// start of the remote part do. A move is durable on return. Files go later, by MoveLocalStart.
 func (l *Log) MoveLogStart(offset int64) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -24,6 +25,7 @@ func (l *Log) MoveLogStart(offset int64) error {
 		l.mu.Unlock()
 		return nil
 	}
+	l.unsyncedStarts.Add(1)
 	l.logStart.Store(offset)
 	l.publishStableBound(l.highWatermark.Load())
 	l.unsaved.Store(true)
@@ -31,7 +33,24 @@ func (l *Log) MoveLogStart(offset int64) error {
 		l.epochsStale = epochsAllStale
 	}
 	l.mu.Unlock()
-	return l.saveBorder()
+	if err := l.saveBorder(); err != nil {
+		return err
+	}
+	l.unsyncedStarts.Add(-1)
+	return nil
+}
+
+// SyncLogStart returns nil only if the log start offset is durable, even if another caller is still moving it.
+func (l *Log) SyncLogStart() error {
+	if l.unsyncedStarts.Load() > 0 {
+		if err := l.saveBorder(); err != nil {
+			return err
+		}
+	}
+	if l.retired.Load() { // a closed or offline log saves no checkpoint
+		return fmt.Errorf("save the log start offset of %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+	}
+	return l.Err()
 }
 
 // RestoreLogStart moves the log start offset back to the start of the remote segments, if it hides some of them. The
@@ -77,6 +96,11 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 	if err := l.Err(); err != nil {
 		return 0, err
 	}
+	l.mu.Lock()
+	going := slices.Clone(l.segments[:l.countBelow(offset)])
+	l.mu.Unlock()
+	l.evict(going...)
+	defer l.holdSegments()() // until the files are gone: a truncation may create a segment with the same name
 	dropped, err := l.settleAndTake(offset)
 	if err != nil || len(dropped) == 0 {
 		return 0, err
@@ -85,7 +109,6 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 		return 0, err
 	}
 	for _, s := range dropped {
-		l.evict(s)
 		if err := l.forget(s.baseOffset); err != nil {
 			return 0, err
 		}
@@ -98,7 +121,6 @@ func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err erro
 // settleAndTake flushes first if the state database still lacks what it should know of a segment that goes: the
 // producers at its end are the state that the rest of the log begins with.
 func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
-	defer l.holdSegments()()
 	if border, settled := l.settledBelow(offset); settled { // then a flush, however long, is of other segments
 		return l.takeBelow(border), nil
 	}
