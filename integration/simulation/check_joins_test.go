@@ -10,6 +10,7 @@ import (
 // departures are the followers that have left the ISR of a partition in its current leader epoch.
 type departures struct {
 	previous placed
+	end      int64 // of the leader's log in the previous sample
 	left     map[kafka.BrokerID]departure
 }
 
@@ -29,6 +30,9 @@ func joinsByFetching(a *actor) {
 				*d = departures{previous: p.placed}
 				continue
 			}
+			// An append may come between a departure and its sample, when the leader has already asked for the return.
+			endBefore := d.end
+			d.end = leader.End
 			if d.previous.PartitionEpoch == p.PartitionEpoch {
 				continue
 			}
@@ -40,7 +44,7 @@ func joinsByFetching(a *actor) {
 					if d.left == nil {
 						d.left = map[kafka.BrokerID]departure{}
 					}
-					d.left[f.Follower] = departure{time.Now(), leader.End}
+					d.left[f.Follower] = departure{time.Now(), endBefore}
 				case was || !is || !known:
 				case f.EndOffset < left.leaderEnd && f.Fetched.Before(left.at.Add(-a.session/2)):
 					a.failf("broker %d is in sync again without a fetch: it left %v ago, and has %d records of %d in %v",
