@@ -32,10 +32,10 @@ and Kafka's JIT compilers had not finished warming up, which favours firn.`
 Both brokers flush before they acknowledge. That is the default for a single firn node, but not for Kafka.`
 
 	reproduce = "To repeat a row, run `make bench-kafka ROWS=NAME`, which regenerates this page. Add `EFFORT=brief`\n" +
-		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka. `-dirty` marks a commit with\n" +
-		"local changes. Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
+		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka.\n" +
+		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
 		"by default. The machine is virtual and its timings vary, so compare figures only within a row.\n" +
-		"The `kill -9` rows have one run each, and Kafka's ran beside other jobs."
+		"The `kill -9` rows have one run each (`BLOCKS=1`)."
 )
 
 // WriteSummary writes the summary to a file.
