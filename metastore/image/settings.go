@@ -2,6 +2,7 @@ package image
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,6 +61,13 @@ func (i *Image) PublishesSettings(node kafka.BrokerID) bool {
 			slices.ContainsFunc(broker.Features, func(f FeatureRange) bool { return f.Max >= publishesFromLevel })
 	}
 	return slices.ContainsFunc(i.Voters, func(voter Voter) bool { return voter.ID == node })
+}
+
+// SameSettings returns true only if Settings and BrokerConfig return the same for both images. Brokers and their
+// settings are replaced, never modified, so it compares them by identity.
+func (i *Image) SameSettings(other *Image) bool {
+	return reflect.ValueOf(i.brokerConfigs).UnsafePointer() == reflect.ValueOf(other.brokerConfigs).UnsafePointer() &&
+		slices.Equal(i.Brokers, other.Brokers) && slices.Equal(i.Voters, other.Voters)
 }
 
 // Settings returns the cluster-wide settings of all brokers and voters.

@@ -23,11 +23,17 @@ func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
 		return m.ownLayers(img)
 	}
 	last := m.layers.Load()
-	if last == nil || last.image != img {
-		last = &imageLayers{image: img, layers: img.Settings().Apply(m.ownLayers(img), m.isBroker())}
-		m.layers.Store(last)
+	if last != nil && last.image == img {
+		return last.layers
 	}
-	return last.layers
+	next := &imageLayers{image: img}
+	if last != nil && last.image.SameSettings(img) {
+		next.layers = last.layers
+	} else {
+		next.layers = img.Settings().Apply(m.ownLayers(img), m.isBroker())
+	}
+	m.layers.Store(next)
+	return next.layers
 }
 
 func (m *Metadata) ownLayers(img *image.Image) settings.BrokerLayers {
