@@ -37,8 +37,11 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 	if l == nil || l.Err() != nil {
 		return nil
 	}
-	_, err := m.putAside(l.dir(), l.folder().path(), tp, id, "an outdated copy of a log")
-	return err
+	if _, err := m.putAside(l.dir(), l.folder().path(), tp, id, "an outdated copy of a log"); err != nil {
+		return fmt.Errorf("rename the outdated log %s, which blocks erasures until the broker is restarted: %w",
+			l.folder().path(), l.dir().judge(err))
+	}
+	return nil
 }
 
 func (e *environment) setHome(keys logKeys, directory kafka.UUID) error {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -144,6 +145,44 @@ func TestSlowRetentionSparesTheSegmentThatATruncationCreates(t *testing.T) {
 		defer closeManager(t, m)
 		if start, end := l.LocalLogStartOffset(), l.EndOffset(); start != 2 || end != 4 {
 			t.Errorf("after a restart the log has [%d, %d)", start, end)
+		}
+	})
+}
+
+func TestRetentionSparesRecordsThatWereFetchedSinceItsDecision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newMover(t, Config{SegmentMs: 1000})
+		defer closeManager(t, v.Manager)
+		l, resume := v.log, make(chan struct{})
+		fillFollower(t, l)
+		if err := l.MoveLogStart(4); err != nil {
+			t.Fatal(err)
+		}
+		v.env.heavy = heavy.New(heavy.Machine{Processors: 2}) // beside live traffic, retention evicts the page cache
+		v.env.heavy.BeginLive(1)
+		v.env.heavy.EndLive()
+		var stalled atomic.Bool
+		v.setFault(func(op vfs.Op) error {
+			if op.Kind == vfs.OpStat && !stalled.Swap(true) {
+				<-resume
+			}
+			return nil
+		})
+		interleave(t, resume, func() error { return l.ApplyRetention(4, 0) }, func() error {
+			if !stalled.Load() {
+				return errors.New("retention did not pause in the eviction")
+			}
+			v.env.heavy = nil
+			truncated := l.TruncateAs(0, 1)
+			_, first := l.AppendFetched(0, sent(batchOf(2, 2000), 1, 0))
+			_, second := l.AppendFetched(0, sent(batchOf(2, 4000), 3, 0))
+			return errors.Join(truncated, first, second, l.Flush())
+		})
+		if start, local := l.LogStartOffset(), l.LocalLogStartOffset(); start != 1 || local != 1 {
+			t.Errorf("the log starts at %d, and its files at %d", start, local)
+		}
+		if err := l.ApplyRetention(4, 3); err != nil || l.LocalLogStartOffset() != 3 {
+			t.Errorf("after an upload the files start at %d: %v", l.LocalLogStartOffset(), err)
 		}
 	})
 }

@@ -93,15 +93,27 @@ func (l *Log) saveBorder() error {
 // That what they hold is in the bucket, or of no use to anybody any more, is the caller's to know; the reason goes to
 // the log. The new border is published before the files go.
 func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err error) {
+	return l.moveLocalStart(func() int64 { return offset }, reason)
+}
+
+// ApplyRetention is MoveLocalStart that deletes only what is below the log start offset or below remoteEnd. A
+// truncation may have lowered the log start offset since the caller chose the offset.
+func (l *Log) ApplyRetention(offset, remoteEnd int64) error {
+	_, err := l.moveLocalStart(func() int64 { return min(offset, max(remoteEnd, l.logStart.Load())) }, "retention")
+	return err
+}
+
+// moveLocalStart calls offset again once truncations are excluded.
+func (l *Log) moveLocalStart(offset func() int64, reason string) (removed int, err error) {
 	if err := l.Err(); err != nil {
 		return 0, err
 	}
 	l.mu.Lock()
-	going := slices.Clone(l.segments[:l.countBelow(offset)])
+	going := slices.Clone(l.segments[:l.countBelow(offset())])
 	l.mu.Unlock()
 	l.evict(going...)
 	defer l.holdSegments()() // until the files are gone: a truncation may create a segment with the same name
-	dropped, err := l.settleAndTake(offset)
+	dropped, err := l.settleAndTake(offset())
 	if err != nil || len(dropped) == 0 {
 		return 0, err
 	}

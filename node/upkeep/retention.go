@@ -206,10 +206,11 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
 		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
+		var remoteEnd int64
 		if spec, known := r.image().PartitionByID(r.partition.ID()); known && spec.Tier != nil {
-			offset = min(offset, max(spec.Tier.End, log.LogStartOffset()))
+			remoteEnd = spec.Tier.End
 		}
-		if _, err := log.MoveLocalStart(offset, "retention"); err != nil {
+		if err := log.ApplyRetention(offset, remoteEnd); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
 		}
 		return nil
