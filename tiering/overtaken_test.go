@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -39,6 +40,30 @@ func TestAnUploadThatTheLogStartOvertakesLeavesNoObject(t *testing.T) {
 		b.sleep(time.Hour)
 		if found := b.verified(verify.Listing); len(found.Findings) > 0 {
 			t.Errorf("%+v", found.Findings)
+		}
+	})
+}
+
+// deletingMetadata has applied the deletion of every topic to its database, but not yet to its image.
+type deletingMetadata struct{ *metastore.Store }
+
+func (deletingMetadata) Items(kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
+	return nil, nil, nil
+}
+
+func TestARewriteFailsIfItsTopicIsBeingDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, whole := sunk(t, 1)
+		r := rewrite.New(rewrite.Options{
+			BrokerID: testBroker, ClusterID: testCluster, Bucket: b.bucket, Metadata: deletingMetadata{b.meta},
+			Manifests: b.tier.Manifests(), FS: b.disks.files, Dir: "compaction", Deadline: time.Minute, Reservation: time.Hour,
+		})
+		must(t, r.Prepare())
+		sink := get[*rewrite.Sink](t)(get[*rewrite.Log](t)(r.Log(eventsID)).Replace(0, 5))
+		defer sink.Abort()
+		must(t, sink.Append(whole))
+		if err := sink.Commit(); !errors.Is(err, storage.ErrSegmentsChanged) {
+			t.Errorf("got %v, want %v", err, storage.ErrSegmentsChanged)
 		}
 	})
 }

@@ -38,6 +38,9 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		if err != nil {
 			return err
 		}
+		if tier == nil { // the topic was deleted, and the image does not show that yet
+			return storage.ErrSegmentsChanged
+		}
 		p := &plan{log: l, sink: s, entry: entry, consumed: []kafka.UUID{entry.UploadID}}
 		cmd, err := p.command(ctx, items, tier.Start)
 		if err != nil {
