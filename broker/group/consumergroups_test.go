@@ -69,6 +69,34 @@ func TestAConsumerGroupComesWithItsFirstMemberAndOutlivesTheBroker(t *testing.T)
 	})
 }
 
+// A new coordinator may lack the assignment, and give the same partitions to another member.
+func TestARetriedHeartbeatWaitsUntilItsAssignmentIsCommitted(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.journal.hold()
+		for range 2 {
+			late := h.sendBeat("g", "m", 0)
+			time.Sleep(commitTimeout)
+			h.expectCode("uncommitted", answered[*kmsg.ConsumerGroupHeartbeatResponse](h, late).ErrorCode,
+				kafka.CoordinatorNotAvailable)
+		}
+		retry := h.sendBeat("g", "m", 0)
+		h.expectCode("a description does not wait", h.describeConsumers("g").ErrorCode, kafka.None)
+		h.journal.release()
+		joined := answered[*kmsg.ConsumerGroupHeartbeatResponse](h, retry)
+		if joined.ErrorCode != 0 || joined.Assignment == nil {
+			t.Fatalf("joined: %+v", joined)
+		}
+
+		h.journal.hold()
+		commit := commitRequest("g", a(0, 1))
+		commit.Version, commit.MemberID, commit.Generation = 9, "m", joined.MemberEpoch
+		committed := h.coordinator.Commit(commit)
+		h.expectCode("during an offset commit", h.beat("g", "m", joined.MemberEpoch).ErrorCode, kafka.None)
+		h.journal.release()
+		h.expectCode("the commit", int16(commitCodes(answered[*kmsg.OffsetCommitResponse](h, committed))[0]), kafka.None)
+	})
+}
+
 // What is answered is committed, and what cannot be written has not happened.
 func TestAConsumerGroupIsWhatItsJournalSays(t *testing.T) {
 	inBubble(t, func(h *harness) {

@@ -42,6 +42,8 @@ type slot struct {
 	// inFlight counts batches that the view does not have yet. The slot stays until it has.
 	inFlight int
 	awaited  int64 // the end of the last of them
+	// uncommitted is the end of the last step's records until the view has them, then 0.
+	uncommitted int64
 
 	timer *time.Timer // calls tick; nil until the group first has a deadline
 	armed time.Time   // when the timer fires; zero: it does not

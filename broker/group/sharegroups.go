@@ -59,9 +59,7 @@ func (c *Coordinator) serveShare(id string, refuse refusal, event func(turn) (km
 		if err != nil || t.slot.inFlight == 0 {
 			return t.reply(response), err
 		}
-		replies := t.owe(t.reply(response).Replies)
-		t.hurry(replies[0].waiting)
-		t.await(t.slot, t.slot.awaited, func(err error) { t.durable(t.slot, machine.Step{}, replies, err) })
+		t.replyAfter(t.slot, t.slot.awaited, t.owe(t.reply(response).Replies))
 		return machine.Step{}, nil
 	})
 }

@@ -26,6 +26,10 @@ func (r *registry) carryOut(s *slot, step machine.Step) {
 	replies := r.owe(step.Replies)
 	if len(step.Records) == 0 {
 		r.applied(s, step)
+		if step.AfterEarlier && s.uncommitted > 0 && len(replies) > 0 {
+			r.replyAfter(s, s.uncommitted, replies)
+			replies = nil
+		}
 		r.durable(s, step, replies, nil)
 		return
 	}
@@ -39,7 +43,21 @@ func (r *registry) carryOut(s *slot, step machine.Step) {
 	for _, one := range replies {
 		r.hurry(one.waiting)
 	}
-	r.await(s, end, func(err error) { r.durable(s, step, replies, err) })
+	s.uncommitted = end
+	r.await(s, end, func(err error) {
+		if s.uncommitted == end {
+			s.uncommitted = 0
+		}
+		r.durable(s, step, replies, err)
+	})
+}
+
+// replyAfter sends responses once the records below an offset are committed.
+func (r *registry) replyAfter(s *slot, end int64, replies []owed) {
+	for _, one := range replies {
+		r.hurry(one.waiting)
+	}
+	r.await(s, end, func(err error) { r.durable(s, machine.Step{}, replies, err) })
 }
 
 // maxReason is how much of a client's text goes into the log, as much as the Java client sends (KIP-800).

@@ -55,6 +55,9 @@ type Step struct {
 	// Durable tells the outcome of the records. A machine that has lost its shard meanwhile is not told. May be nil.
 	Durable func(now time.Time, err error) Step
 	Replies []Reply
+	// AfterEarlier makes Replies wait for the records of the group's earlier steps, also if this one has none. A machine
+	// that changes before its records are committed sets it.
+	AfterEarlier bool
 	// Rebalance, if not nil, says that members have to join anew from now on, and why.
 	Rebalance *Rebalance
 	// Successor, if not nil, replaces the machine: a group that goes over to the other protocol.

@@ -27,7 +27,7 @@ type Change struct {
 // Step completes the change. It is rolled back if its records cannot be appended.
 func (c *Change) Step() machine.Step {
 	return machine.Step{
-		Records: c.Records, Replies: c.replies, Rebalance: c.Rebalance, Successor: c.Successor,
+		Records: c.Records, Replies: c.replies, Rebalance: c.Rebalance, Successor: c.Successor, AfterEarlier: true,
 		Appended: func() {
 			c.undo = nil
 			for _, do := range c.appended {
