@@ -95,6 +95,8 @@ func (c *committedRange) learn(p sampled) {
 		}
 		switch {
 		case !leads || r.LeaderEpoch < c.firstEpoch:
+		case r.HighWatermark > c.end && r.LeaderEpoch < p.Epoch: // the samples of its successor do not date this
+			c.end, c.endEpoch = r.HighWatermark, r.LeaderEpoch
 		case r.HighWatermark > c.end:
 			c.end, c.endEpoch, c.endSince = r.HighWatermark, r.LeaderEpoch, c.sampled
 		case r.HighWatermark == c.end:

@@ -175,12 +175,19 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 				strings.HasPrefix(name, linkedPrefix)
 			excused := strings.HasSuffix(name, "-stray") && (deleted ||
 				a.faults.replicasMoved.Load() || !hasRecords(files, path.Join(directory, name)))
-			if !excused {
+			if !excused && !a.mayHoldLostRecords(name) {
 				names = append(names, name)
 			}
 		}
 	}
 	return slices.Sorted(slices.Values(names))
+}
+
+// mayHoldLostRecords reports whether a directory is a corrupt log of a partition that was allowed to lose records.
+func (a *actor) mayHoldLostRecords(name string) bool {
+	return strings.HasSuffix(name, "-damaged") && slices.ContainsFunc(a.placements(), func(p placement) bool {
+		return strings.HasPrefix(name, p.name.String()+".") && a.mayHaveLost(p.name.Topic, p.name.Partition)
+	})
 }
 
 func hasRecords(files vfs.FS, directory string) bool {
