@@ -54,13 +54,13 @@ func failsIn(check string) outcome {
 }
 
 func TestAFailingSeedPrintsItsReplayCommand(t *testing.T) {
-	output := runWith(t, "-first 5 -seeds 4 -without a -break stale-isr -reduce 0", func(j job) outcome {
+	output := runWith(t, "-first 5 -seeds 4 -without a -break no-fence -reduce 0", func(j job) outcome {
 		if j.seed == 7 {
 			return failsIn("ledgers")
 		}
 		return outcome{cpu: 4 * time.Second}
 	})
-	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITHOUT=a BREAK=stale-isr TRACE=",
+	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITHOUT=a BREAK=no-fence TRACE=",
 		"3 of 4 seeds pass", "3.0 s of CPU", "error: failing seeds: 7 (ledgers)")
 }
 

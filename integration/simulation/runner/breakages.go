@@ -13,6 +13,7 @@ type neededParts struct{ with, without string }
 // breakageParts has a row for each breakage of a feature that only some seeds draw.
 func breakageParts() map[string]neededParts {
 	return map[string]neededParts{
+		"stale-isr":               {"replica-pair", ""},
 		"share-early-response":    {"share-group", "old-level"},
 		"share-no-fence":          {"unaware-leader", "old-level"},
 		"expire-early":            {"undo-records,delete-records", ""},
