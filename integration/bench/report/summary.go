@@ -35,6 +35,7 @@ Both brokers flush before they acknowledge. That is the default for a single fir
 		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka.\n" +
 		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
 		"by default. The machine is virtual and its timings vary, so compare figures only within a row.\n" +
+		"Where the warm-up did not converge, three runs still differed by more than 5 %, which may favour firn.\n" +
 		"The `kill -9` rows have one run each (`BLOCKS=1`)."
 )
 
@@ -93,6 +94,9 @@ func (h Headline) line(result Result, remark string) string {
 	commit := result.Commit
 	if result.Effort != "" {
 		commit += ", " + result.Effort
+	}
+	if result.Unsteady {
+		commit += ", warm-up did not converge"
 	}
 	return fmt.Sprintf("| %s%s | %s | %s | `%s` | %s |", h.Title, remark, ours, theirs, h.Row, commit)
 }
