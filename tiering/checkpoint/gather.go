@@ -87,11 +87,11 @@ func (w *Writer) fill(s *shard) error {
 		}
 		// A topic that was deleted a moment ago is an error, too: the next attempt is without it.
 		tier, items, err := w.options.Metadata.Items(record.tp)
+		if err == nil && tier == nil {
+			err = kafka.UnknownTopicID
+		}
 		if err != nil {
 			return fmt.Errorf("read the manifest of %s: %w", record.tp, err)
-		}
-		if tier == nil {
-			continue
 		}
 		p := &record.partition
 		p.Tiered, p.Start, p.End, p.Version = true, tier.Start, tier.End, tier.Version

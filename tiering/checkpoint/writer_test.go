@@ -367,3 +367,15 @@ func TestOnlyTheControllerWrites(t *testing.T) {
 		}
 	})
 }
+
+// The database loses the tier state of a deleted topic before the image loses the topic.
+func TestAPartitionThatHasLostItsTierStateIsNotWrittenAsEmpty(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.createTopic(0x22, "events", 1)
+		writer := Writer{options: Options{Metadata: w.meta}}
+		tiered := partitionRecord{tp: kafka.TopicIDPartition{ID: id(0x22)}, partition: Partition{Tiered: true}}
+		if err := writer.fill(&shard{partitions: []partitionRecord{tiered}}); !errors.Is(err, kafka.UnknownTopicID) {
+			t.Errorf("got %v, want UNKNOWN_TOPIC_ID", err)
+		}
+	})
+}
