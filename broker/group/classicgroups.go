@@ -141,6 +141,8 @@ func (c *Coordinator) Leave(request *kmsg.LeaveGroupRequest) *Answer {
 		if consumers != nil {
 			return consumers.LeaveClassic(t.now, t.waiter, request), nil
 		}
-		return group.Leave(t.now, t.waiter, request), nil
+		step := group.Leave(t.now, t.waiter, request)
+		step.AfterEarlier = true
+		return step, nil
 	})
 }

@@ -112,6 +112,9 @@ func (c *Coordinator) Delete(group string) *Answer {
 	refuse := func(err error) kmsg.Response { return deleted(group, errorCode(err)) }
 	return c.serve(group, refuse, func(t turn) (machine.Step, error) {
 		switch {
+		case t.slot.group == nil && t.slot.inFlight > 0: // an earlier deletion is not committed yet
+			t.replyAfter(t.slot, t.slot.awaited, t.owe(t.reply(refuse(kafka.GroupIDNotFound)).Replies))
+			return machine.Step{}, nil
 		case t.slot.group == nil:
 			return machine.Step{}, kafka.GroupIDNotFound
 		case !t.slot.group.Summary().Empty:

@@ -62,8 +62,11 @@ func (g *Group) Rebalance(now time.Time) machine.Step {
 	return step
 }
 
-// Record is the group as it is now.
+// Record is the group as it is now. During a rebalance it names no leader, so that Load starts the rebalance again.
 func (g *Group) Record() coordinator.Record {
 	value := g.record(nil)
+	if g.state != Stable && g.protocol != nil {
+		value.Leader = nil
+	}
 	return coordinator.Record{Key: g.key(), Value: value.AppendTo(nil)}
 }

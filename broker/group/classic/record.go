@@ -29,9 +29,12 @@ func Load(id string, settings Settings, record *kmsg.GroupMetadataValue, now tim
 		g.leader = *record.Leader
 	}
 	g.topics = g.subscription()
-	if len(g.members) > settings.MaxSize { // it was lowered: those that join last are turned away
-		var nobodyWaits machine.Step
+	var nobodyWaits machine.Step
+	switch {
+	case len(g.members) > settings.MaxSize: // it was lowered: those that join last are turned away
 		g.prepare(now, &nobodyWaits, machine.Rebalance{Cause: "the group exceeds its maximum size"})
+	case len(g.members) > 0 && record.Leader == nil:
+		g.prepare(now, &nobodyWaits, machine.Rebalance{Cause: "the group was stored during a rebalance"})
 	}
 	return g
 }

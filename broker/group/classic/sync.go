@@ -12,7 +12,7 @@ import (
 
 // Sync gives a member its assignment, once the leader has sent it and it is written.
 func (g *Group) Sync(waiter machine.Waiter, request *kmsg.SyncGroupRequest) machine.Step {
-	var step machine.Step
+	step := machine.Step{AfterEarlier: true} // the assignment may come from an uncommitted downgrade
 	if response := g.syncGroup(waiter, request, &step); response != nil {
 		step.Replies = append(step.Replies, machine.Reply{Waiter: waiter, Response: response})
 	}

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -170,16 +171,38 @@ func (g *Group) downgradeByReplacement(now time.Time, j classic.Join) (machine.S
 		return machine.Step{}, false
 	}
 	c := g.begin(now)
-	c.replace(last.with(func(next *member) { next.subscribeClassic(j, subscription) }))
+	replacement := last.with(func(next *member) { next.subscribeClassic(j, subscription) })
+	c.replace(replacement)
 	successor := classic.Load(g.id, g.settings.Classic, g.classicRecord(), now)
 	c.RollBack()
+	var why *machine.Rebalance
+	if !g.reconciledExcept(last) || subscriptionDiffers(last, replacement) {
+		why = successor.Rebalance(now).Rebalance
+	}
 	step := successor.Join(now, j)
+	step.Rebalance = cmp.Or(why, step.Rebalance)
 	if len(step.Records) == 0 {
 		step.Records = append(step.Records, successor.Record())
+		step.Durable = func(_ time.Time, err error) machine.Step {
+			if err == nil {
+				return machine.Step{}
+			}
+			return machine.Step{Replies: successor.Abandon()}
+		}
 	}
 	step.Records = append(tombstones, step.Records...)
 	step.Successor = successor
 	return step, true
+}
+
+// reconciledExcept reports whether the target is current, and all members but one have theirs.
+func (g *Group) reconciledExcept(one *member) bool {
+	for id, m := range g.members {
+		if id != one.id && !m.reconciledTo(g.targetEpoch) {
+			return false
+		}
+	}
+	return g.epoch == g.targetEpoch
 }
 
 // classicRecord is the group as one of the classic protocol: in a generation of the epoch's number, with each member's
