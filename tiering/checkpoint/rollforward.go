@@ -36,6 +36,9 @@ type Forward struct {
 // without a gap, under leader epochs that do not fall. Of several that begin at the same offset the one of the higher
 // leader epoch wins; what a leader uploads is committed, so that those of one epoch say the same. Of a compacted log
 // some may be written anew, each under the epoch of the last that it was made of. No data is read.
+//
+// After a gap, the log continues only with a segment that begins at the log start offset. That need not be the next
+// object: parallel uploads are abandoned when the log start offset passes them, and some of them still arrive.
 func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Forward, error) {
 	objects, err := listBeyond(ctx, bucket, edge)
 	if err != nil {
@@ -47,13 +50,10 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 		for n < len(objects) && objects[n].key.BaseOffset == objects[0].key.BaseOffset {
 			n++
 		}
-		if base := objects[0].key.BaseOffset; base >= edge.End {
+		if objects[0].key.BaseOffset >= edge.End {
 			accepted, err := f.accept(ctx, bucket, edge, objects[:n])
 			if err != nil {
 				return nil, err
-			}
-			if !accepted && base > edge.End {
-				break
 			}
 			if accepted {
 				edge.End, edge.LeaderEpoch = f.Last.EndOffset, f.Last.LeaderEpoch
@@ -108,7 +108,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		if tail.BaseOffset > edge.End {
 			if tail.LogStartOffset < tail.BaseOffset {
-				return false, nil // something is missing in between
+				continue // something is missing in between
 			}
 			f.Entries = nil // the log began here when it was uploaded
 		}

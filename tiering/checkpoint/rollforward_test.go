@@ -72,6 +72,14 @@ func TestWhatIsNewerThanACheckpointIsFound(t *testing.T) {
 			"100-110-3 110-120-3 start 70"},
 		{"a log that began anew", []upload{{base: 100, end: 110, epoch: 3}, {base: 130, end: 140, epoch: 3, logStart: 130},
 			{base: 140, end: 150, epoch: 3, logStart: 130}}, "130-140-3 140-150-3 start 130"},
+		{"an abandoned upload below the new log start", []upload{{base: 110, end: 120, epoch: 3},
+			{base: 130, end: 140, epoch: 3, logStart: 130}}, "130-140-3 start 130"},
+		{"an earlier leader's upload below the new log start", []upload{{base: 110, end: 120, epoch: 2},
+			{base: 130, end: 140, epoch: 3, logStart: 130}}, "130-140-3 start 130"},
+		{"several uploads after a gap", []upload{{base: 110, end: 120, epoch: 3}, {base: 120, end: 130, epoch: 3}},
+			" start -1"},
+		{"an abandoned upload at the new log start", []upload{{base: 130, end: 140, epoch: 3},
+			{base: 130, end: 140, epoch: 3, logStart: 130}}, "130-140-3 start 130"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bucket := objectstore.NewMemory()
