@@ -4,6 +4,7 @@ package integration
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -167,4 +168,40 @@ func TestAQuorumRecoveryKeepsAFeatureLevelThatOnlyACheckpointHas(t *testing.T) {
 		try(c.undoRecords()).orFail(t)
 		expectSame(t, c.read("t", 0, 0), sent)
 	})
+}
+
+// Records can be hidden before they are uploaded. Unlike a restore, a recovery keeps the logs that have them.
+func TestAQuorumRecoveryKeepsLocalRecordsHidden(t *testing.T) {
+	for name, test := range map[string]struct {
+		replica int
+		end     int64
+		start   int64
+	}{"the replica survives": {4, 100, 70}, "the replica is lost": {1, 40, 40}} {
+		t.Run(name, func(t *testing.T) {
+			settings := []string{"firn.tier.checkpoint.interval.ms=2000", "firn.tier.roll.ms=2000"}
+			inCluster(t, 1, 0, settings, func(c *cluster) {
+				c.voters, c.brokers = []int{1}, []string{address(1)}
+				c.begin(1, 4)
+				c.createOn(slices.Compact([]int{1, test.replica}), "t", tiered(nil))
+				sent := c.batches("t", 0, 0, 40)
+				c.sleep(10 * time.Second)
+				c.configure(1, "t", "remote.log.copy.disable=true", "local.retention.ms=-2")
+				sent = append(sent, c.batches("t", 0, 40, 60)...)
+				c.sleep(10 * time.Second)
+				c.stop(4)
+				must(t, c.deleteBelow(70))
+				c.sleep(10 * time.Second)
+				c.crash(loseAllUnsynced, 1)
+				c.wipe(1)
+				c.voters, c.brokers = []int{4}, []string{address(4)}
+				try(c.recover(4, firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}})).orFail(t)
+				c.begin(4)
+				c.sleep(time.Minute)
+				expectEqual(t, "log start offset", c.offsetAt("t", 0, earliest), test.start)
+				sent = append(sent[:test.end], c.batches("t", 0, 100, 10)...)
+				try(c.undoRecords()).orFail(t)
+				expectSame(t, c.read("t", 0, 0), sent)
+			})
+		})
+	}
 }

@@ -147,10 +147,11 @@ func (t *transition) applyHidden(cmd command.Command) (result any, refusal error
 	}
 }
 
-// restoredUndo returns the hidden ranges of a restored partition, with their due times in this cluster's elapsed time.
-func (t *transition) restoredUndo(p *command.RestoredPartition) image.Undo {
+// restoredUndo returns the hidden ranges of a restored partition up to an offset, with their due times in this
+// cluster's elapsed time.
+func (t *transition) restoredUndo(p *command.RestoredPartition, end int64) image.Undo {
 	if !t.atLevel3() {
 		return image.Undo{}
 	}
-	return image.Undo(p.Undo).Within(p.Start, p.End).Shifted(t.image.ElapsedMs)
+	return image.Undo(p.Undo).Within(p.Start, end).Shifted(t.image.ElapsedMs)
 }

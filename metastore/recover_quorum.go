@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -226,7 +227,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 		version := max(found.Version, tierOf(topic.Partitions[tp.Partition]).Version) + epochJump
 		t.setTier(tp, next.Partitions[tp.Partition].Epoch, image.TierState{
 			Start: found.Start, End: found.End, Version: version, Bytes: found.Bytes, Segments: found.Segments,
-			Undo: t.restoredUndo(&found),
+			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
 		})
 		return nil
 	})

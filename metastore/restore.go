@@ -140,7 +140,7 @@ func (t *transition) restoredTier(p *command.RestoredPartition) *image.TierState
 	}
 	return &image.TierState{
 		Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Bytes: p.Bytes, Segments: p.Segments,
-		Undo: t.restoredUndo(p),
+		Undo: t.restoredUndo(p, p.End),
 	}
 }
 

@@ -298,13 +298,15 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 	}
 	before := int64(-1)
 	if tier != nil {
-		sameStart := tier.Start == found.Start && min(tier.ShownStart(), tier.End) == found.ShownStart()
+		sameStart := tier.Start == found.Start && tier.ShownStart() == found.LocalUndo.ShownStart(found.Start)
 		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
 			return nil
 		}
 	}
 	r.Found = append(r.Found, FoundHistory{Topic: topic.Name, Partition: partition, Before: before, End: found.End})
-	return left.SetHistory(tp, restoredHistory(found))
+	history := restoredHistory(found)
+	history.Undo = command.Undo(found.LocalUndo)
+	return left.SetHistory(tp, history)
 }
 
 func foundTopic(found *plan.Topic) command.RestoredTopic {

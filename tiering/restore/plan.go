@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -87,6 +88,8 @@ type Partition struct {
 	// partition was idle: the bucket does not tell. It is 0 if no segment comes back.
 	CompleteUntil int64
 	Undo          image.Undo // with the times that are left
+	// LocalUndo also has the hidden ranges beyond End, for a cluster that keeps its local logs.
+	LocalUndo image.Undo
 }
 
 // ShownStart returns the log start offset that clients see.
@@ -293,7 +296,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	} else if last, err = p.lastTail(ctx, topic, tp, to); err != nil {
 		return err
 	}
-	to.Undo = from.Undo.Within(to.Start, to.End)
+	to.Undo, to.LocalUndo = from.Undo.Within(to.Start, to.End), from.Undo.Within(to.Start, math.MaxInt64)
 	if last != nil {
 		to.Epochs = epochEntries(last.LeaderEpochs)
 		if last.EndOffset == to.End {
