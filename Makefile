@@ -103,7 +103,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links long-race-parts
+	long-links long-race-rest long-race-parts
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -162,8 +162,11 @@ long-breakages: breakages ## same as breakages
 long-seeds: ## simulate for 25 minutes, and require every rare path and the minimum coverage
 	$(MAKE) simulate FOR=25m REACH=true COVER=true
 
-long-race: ## run the race detector on the slowest packages
-	$(MAKE) race RACE="$(RACE_LONG)"
+long-race: ## run the race detector on the slowest packages: tests from A to G
+	$(MAKE) race RACE="$(RACE_LONG)" TESTS='^Test[A-G]'
+
+long-race-rest: ## run the race detector on the slowest packages: the other tests
+	$(MAKE) race RACE="$(RACE_LONG)" TESTS='^Test[^A-G] ^Fuzz ^Example'
 
 long-race-parts: ## run the race detector on the other concurrent packages
 	$(MAKE) race RACE="$(RACE_PARTS)"
