@@ -45,23 +45,67 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 		return nil, err
 	}
 	f := &Forward{Start: -1}
-	for len(objects) > 0 {
-		n := 1
-		for n < len(objects) && objects[n].key.BaseOffset == objects[0].key.BaseOffset {
-			n++
+	overlaps, err := f.follow(ctx, bucket, edge, objects)
+	if err != nil {
+		return nil, err
+	}
+	if len(overlaps) == 0 || !slices.ContainsFunc(objects, func(o found) bool { return o.key.EndOffset > f.end() }) {
+		return f, nil
+	}
+	// The log start offset may have moved into an abandoned upload, and the next leader may cut its segments elsewhere.
+	for _, at := range slices.Backward(overlaps) {
+		other := &Forward{Start: -1}
+		edge.LeaderEpoch = at.epoch
+		if err := other.accept(ctx, bucket, edge, sameBase(at.rest)); err != nil {
+			return nil, err
 		}
-		if objects[0].key.BaseOffset >= edge.End {
-			accepted, err := f.accept(ctx, bucket, edge, objects[:n])
-			if err != nil {
-				return nil, err
-			}
-			if accepted {
-				edge.End, edge.LeaderEpoch = f.Last.EndOffset, f.Last.LeaderEpoch
-			}
+		if other.Last == nil {
+			continue
 		}
-		objects = objects[n:]
+		if _, err := other.follow(ctx, bucket, edge, at.rest); err != nil {
+			return nil, err
+		}
+		if other.end() > f.end() {
+			return other, nil
+		}
+		break
 	}
 	return f, nil
+}
+
+func (f *Forward) end() int64 { return f.Last.EndOffset }
+
+// overlap is a place in the listing where objects begin inside a segment that was accepted.
+type overlap struct {
+	rest  []found
+	epoch kafka.LeaderEpoch // of that segment
+}
+
+// follow adds the objects that continue the log from an edge, and returns those that it skipped as overlapping.
+func (f *Forward) follow(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found,
+) (overlaps []overlap, err error) {
+	for len(objects) > 0 && err == nil {
+		if f.Last != nil {
+			edge.End, edge.LeaderEpoch = f.end(), f.Last.LeaderEpoch
+		}
+		next := sameBase(objects)
+		if next[0].key.BaseOffset >= edge.End {
+			err = f.accept(ctx, bucket, edge, next)
+		} else if f.Last != nil {
+			overlaps = append(overlaps, overlap{objects, edge.LeaderEpoch})
+		}
+		objects = objects[len(next):]
+	}
+	return overlaps, err
+}
+
+// sameBase returns the leading objects that have the same base offset.
+func sameBase(objects []found) []found {
+	n := 1
+	for n < len(objects) && objects[n].key.BaseOffset == objects[0].key.BaseOffset {
+		n++
+	}
+	return objects[:n]
 }
 
 // found is an object with what its key says.
@@ -93,10 +137,10 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 }
 
 // accept takes the first of several objects with the same base offset that is sound and fits.
-func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found) (bool, error) {
+func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found) error {
 	for _, object := range objects {
 		if object.key.LeaderEpoch < edge.LeaderEpoch {
-			return false, nil // and so are those that follow
+			return nil // and so are those that follow
 		}
 		tail, err := segment.ReadTail(ctx, bucket, object.key.String(), object.bytes, 0)
 		switch {
@@ -104,7 +148,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 			f.Damaged = append(f.Damaged, err.Error())
 			continue
 		case err != nil:
-			return false, err
+			return err
 		}
 		if tail.BaseOffset > edge.End {
 			if tail.LogStartOffset < tail.BaseOffset {
@@ -114,7 +158,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		f.Entries = append(f.Entries, tail.Entry())
 		f.Start, f.Last = max(f.Start, tail.LogStartOffset), tail
-		return true, nil
+		return nil
 	}
-	return false, nil
+	return nil
 }
