@@ -50,11 +50,10 @@ func (r *Recovery) AddTopic(topic command.RestoredTopic) ([]MovedPartition, erro
 			return fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
 		}
 		for i := range topic.Partitions {
-			broker, p := left[i%len(left)], &topic.Partitions[i]
-			p.Replicas = []kafka.BrokerID{broker.ID}
-			p.Directories = []kafka.UUID{broker.Directories[i/len(left)%len(broker.Directories)]}
+			place, p := placeInTurn(left, i), &topic.Partitions[i]
+			p.Replicas, p.Directories = place.Replicas, place.Directories
 			placed = append(placed, MovedPartition{
-				Topic: topic.Name, Partition: int32(i), Broker: broker.ID, Tiered: p.Tiered,
+				Topic: topic.Name, Partition: int32(i), Broker: p.Replicas[0], Tiered: p.Tiered,
 			})
 		}
 		if deleted, found := t.image.Deleted(topic.ID); found {

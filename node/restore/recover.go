@@ -133,7 +133,10 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return report, err
 	}
-	found, err := report.findHistory(ctx, parts, left, cfg, deps)
+	found, err := findHistory(ctx, parts, left, cfg, deps)
+	if err == nil {
+		err = report.takeTopics(left, options.Lost, found)
+	}
 	if err == nil {
 		err = report.lose(left, options.Lost, found.Added)
 	}
@@ -170,12 +173,16 @@ func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, ad
 		placed, err = left.AddTopic(foundTopic(&added[i]))
 		moved = append(moved, placed...)
 	}
+	r.addMoved(moved)
+	return err
+}
+
+func (r *RecoverReport) addMoved(moved []metastore.MovedPartition) {
 	for _, partition := range moved {
 		r.Moved = append(r.Moved, MovedPartition{
 			Topic: partition.Topic, Partition: partition.Partition, Broker: int32(partition.Broker), Tiered: partition.Tiered,
 		})
 	}
-	return err
 }
 
 // judgeVoters refuses where the cluster can go on by itself.
@@ -245,8 +252,8 @@ func controllerAddress(cfg config.Config) (string, error) {
 	return listener.Advertised.String(), nil
 }
 
-// findHistory has the metadata list what the bucket has of each partition.
-func (r *RecoverReport) findHistory(
+// findHistory reads what the bucket has, and raises the feature level to match it.
+func findHistory(
 	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
 ) (*plan.Continued, error) {
 	if !cfg.Tier.Enabled {
@@ -260,18 +267,25 @@ func (r *RecoverReport) findHistory(
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}
-	if err := recoverLevel(left, found, knownLevel(node.BaseOptions(cfg, deps).Features)); err != nil {
-		return nil, err
-	}
+	return found, recoverLevel(left, found, knownLevel(node.BaseOptions(cfg, deps).Features))
+}
+
+// takeTopics updates the known and the deleted topics from the bucket.
+func (r *RecoverReport) takeTopics(left *metastore.Recovery, lost []kafka.BrokerID, found *plan.Continued) error {
 	topics := found.Known
 	for i := range topics {
+		placed, err := left.UpdateTopic(foundTopic(&topics[i]), lost)
+		if err != nil {
+			return err
+		}
+		r.addMoved(placed)
 		for j := range topics[i].Partitions {
 			if err := r.takeHistory(left, &topics[i], int32(j)); err != nil {
-				return nil, fmt.Errorf("partition %d of topic %s: %w", j, topics[i].Name, err)
+				return fmt.Errorf("partition %d of topic %s: %w", j, topics[i].Name, err)
 			}
 		}
 	}
-	return found, recoverDeleted(left, found)
+	return recoverDeleted(left, found)
 }
 
 // recoverLevel comes before all that is taken from the bucket. At a lower level, hidden records would be visible again.
@@ -298,7 +312,7 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 	}
 	before := int64(-1)
 	if tier != nil {
-		sameStart := tier.Start == found.Start && tier.ShownStart() == found.LocalUndo.ShownStart(found.Start)
+		sameStart := tier.Start == found.Start && tier.Undo.Shifted(-left.Image().ElapsedMs) == found.LocalUndo
 		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
 			return nil
 		}

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -28,7 +29,7 @@ type Continued struct {
 
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
 // is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts.
-// Topics without anything in the bucket are left out.
+// A topic without tiered partitions is listed only if both the metadata and a newer checkpoint have it.
 func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Source) (*Continued, error) {
 	img := left.Image()
 	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)
@@ -65,10 +66,11 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 		if err != nil {
 			return nil, err
 		}
-		if since := newer[topic.ID]; since != nil {
-			takeTiered(described.Partitions, since.Partitions)
+		since := newer[topic.ID]
+		if since != nil {
+			takeNewer(&described, since)
 		}
-		if described.Tiered() && !topic.Attached() {
+		if (described.Tiered() || since != nil) && !topic.Attached() {
 			listed = append(listed, described)
 		}
 	}
@@ -79,11 +81,30 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	return result, err
 }
 
-// takeTiered replaces the partitions that are tiered in a newer description.
-func takeTiered(partitions, newer []checkpoint.Partition) {
-	for i := range min(len(newer), len(partitions)) {
-		if newer[i].Tiered {
-			partitions[i] = newer[i]
+// takeNewer takes the settings, the added partitions and the tiered partitions of a newer description. They belong
+// together: outdated settings could remove the records that the newer ones kept. The lists of throttled replicas stay,
+// because reassignments continue from the metadata.
+func takeNewer(topic, newer *checkpoint.Topic) {
+	isThrottle := func(name string) bool { return strings.HasSuffix(name, ".replication.throttled.replicas") }
+	configs := map[string]string{}
+	for name, value := range newer.Configs {
+		if !isThrottle(name) {
+			configs[name] = value
+		}
+	}
+	for name, value := range topic.Configs {
+		if isThrottle(name) {
+			configs[name] = value
+		}
+	}
+	if topic.Configs = nil; len(configs) > 0 {
+		topic.Configs = configs
+	}
+	for i := range newer.Partitions {
+		if i >= len(topic.Partitions) {
+			topic.Partitions = append(topic.Partitions, newer.Partitions[i])
+		} else if newer.Partitions[i].Tiered {
+			topic.Partitions[i] = newer.Partitions[i]
 		}
 	}
 }
