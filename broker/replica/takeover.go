@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -42,21 +44,32 @@ func strays(log *storage.Log, tier *image.TierState) bool {
 		return true
 	case end == tier.End && log.LocalLogStartOffset() == end, !tier.HasEndEpoch():
 		return false // there is nothing to compare
+	case log.LatestEpoch() == kafka.NoLeaderEpoch: // its log start offset had passed all records, which were committed
+		epoch, found := batchEpochAt(log, tier.End-1)
+		return found && epoch != tier.EndEpoch
 	case log.LatestEpoch() < tier.EndEpoch, log.EpochAt(tier.End-1) > tier.EndEpoch:
 		return true
 	}
 	// An older epoch at the remote end may be the result of compaction. It is not if the batch is still there, and the
 	// log has gone on to a later epoch without any record of the bucket's.
-	return log.EpochAt(tier.End-1) < tier.EndEpoch && log.EndOffsetForEpoch(tier.EndEpoch).Epoch != tier.EndEpoch &&
-		hasBatchAt(log, tier.End-1)
-}
-
-// hasBatchAt reports whether a local batch is known to contain an offset.
-func hasBatchAt(log *storage.Log, offset int64) bool {
-	read, err := log.Read(storage.ReadRequest{Offset: offset, AtLeastOne: true, UpTo: log.EndOffset()})
-	if err != nil {
+	if log.EpochAt(tier.End-1) == tier.EndEpoch || log.EndOffsetForEpoch(tier.EndEpoch).Epoch == tier.EndEpoch {
 		return false
 	}
-	read.Region.Release()
-	return read.Size > 0 && read.FirstOffset <= offset
+	_, found := batchEpochAt(log, tier.End-1)
+	return found
+}
+
+// batchEpochAt returns the leader epoch of the local batch that is known to contain an offset.
+func batchEpochAt(log *storage.Log, offset int64) (epoch kafka.LeaderEpoch, found bool) {
+	read, err := log.Read(storage.ReadRequest{Offset: offset, AtLeastOne: true, UpTo: log.EndOffset()})
+	if err != nil {
+		return kafka.NoLeaderEpoch, false
+	}
+	defer read.Region.Release()
+	if read.Size == 0 || read.FirstOffset > offset {
+		return kafka.NoLeaderEpoch, false
+	}
+	header := make(record.Batch, record.HeaderSize)
+	n, _ := read.Region.ReadAt(header, 0)
+	return header.LeaderEpoch(), n == len(header)
 }

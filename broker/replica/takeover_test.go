@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
@@ -78,6 +79,28 @@ func TestALeaderThatMissedEpochsComparesItsLogWithTheBucket(t *testing.T) {
 		m.follow(t, replicated(3, 1))
 		p := m.follow(t, replicated(6, 1).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
 			&image.TierState{End: 3, EndEpoch: endEpoch, Segments: 1}))
+		if next := appendTo(t, p) - 1; next != want {
+			t.Errorf("the bucket ends in epoch %d: the next record has offset %d, not %d", endEpoch, next, want)
+		}
+	}
+}
+
+// A former leader has deleted its four committed records of epoch 1, and with them their epoch. The next leader never
+// learned of that, and has uploaded up to offset 3.
+func TestALeaderWithoutEpochsComparesItsBatchesWithTheBucket(t *testing.T) {
+	for endEpoch, want := range map[kafka.LeaderEpoch]int64{1: 4, 2: 3} {
+		m := onDisk(t, Options{BrokerID: 1})
+		for range 5 {
+			appendAs(t, m, 1)
+		}
+		log := m.follow(t, replicated(3, 2, 1)).log
+		log.SetHighWatermark(4)
+		if err := errors.Join(log.MoveLogStart(4), log.TruncateAs(3, 4)); err != nil {
+			t.Fatal(err)
+		}
+		id, tier := kafka.TopicIDPartition{ID: kafka.TopicID{1}}, &image.TierState{End: 3, EndEpoch: endEpoch, Segments: 1}
+		m.follow(t, replicated(3, 2, 1).WithTier(id, tier))
+		p := m.follow(t, replicated(4, 1, 2).WithTier(id, tier))
 		if next := appendTo(t, p) - 1; next != want {
 			t.Errorf("the bucket ends in epoch %d: the next record has offset %d, not %d", endEpoch, next, want)
 		}
