@@ -60,8 +60,21 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			return nil, err
 		}
 	}
+	listed, err := describeKnown(left, newer)
+	if err != nil {
+		return nil, err
+	}
+	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err != nil || len(unknown) == 0 {
+		return result, err
+	}
+	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
+	return result, err
+}
+
+// describeKnown returns the topics of the metadata about which the bucket may know more.
+func describeKnown(left manifest.Source, newer map[kafka.TopicID]*checkpoint.Topic) ([]checkpoint.Topic, error) {
 	var listed []checkpoint.Topic
-	for topic := range img.Topics() {
+	for topic := range left.Image().Topics() {
 		described, err := describe(left, topic)
 		if err != nil {
 			return nil, err
@@ -74,11 +87,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 			listed = append(listed, described)
 		}
 	}
-	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err != nil || len(unknown) == 0 {
-		return result, err
-	}
-	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
-	return result, err
+	return listed, nil
 }
 
 // takeNewer takes the settings, the added partitions and the tiered partitions of a newer description. They belong
