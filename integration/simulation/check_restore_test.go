@@ -289,6 +289,11 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 		a.must(fmt.Sprintf("read %v from the restored node up to %v", log.placed, wanted[0]), fetches.Err())
 		for _, got := range fetches.Records() {
 			read.end, read.records = got.Offset+1, append(read.records, got)
+			// Beyond the checkpoint, a restore may find the output of a compaction that was not committed yet.
+			for len(wanted) > 0 && wanted[0].offset < got.Offset && wanted[0].offset >= restored.CheckpointEnd &&
+				a.mayBeCompacted(log.id, wanted[0].offset) {
+				wanted = wanted[1:]
+			}
 			if len(wanted) == 0 || got.Offset < wanted[0].offset {
 				continue
 			}
@@ -303,6 +308,19 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 			p.judge(a, read)
 		}
 	}
+}
+
+// mayBeCompacted reports whether a partition was compacted, and nothing in the model forbids the removal of a record.
+func (a *actor) mayBeCompacted(id kafka.TopicIDPartition, offset int64) bool {
+	return slices.ContainsFunc(a.allPartitions(), func(p *partition) bool {
+		p.model.mu.Lock()
+		defer p.model.mu.Unlock()
+		if p.id != id || p.compacted.IsZero() {
+			return false
+		}
+		f := p.factAt(offset)
+		return f == nil || f.transaction != nil || p.mayBeCompacted(offset) // judge decides whether it was aborted
+	})
 }
 
 // expectRestoredOffsets checks that each offset is back, moved to the end of its log at most, or as the report says.
