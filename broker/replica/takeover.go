@@ -47,7 +47,11 @@ func strays(log *storage.Log, tier *image.TierState) bool {
 	case log.LatestEpoch() == kafka.NoLeaderEpoch: // its log start offset had passed all records, which were committed
 		epoch, found := batchEpochAt(log, tier.End-1)
 		return found && epoch != tier.EndEpoch
-	case log.LatestEpoch() < tier.EndEpoch, log.EpochAt(tier.End-1) > tier.EndEpoch:
+	case log.LatestEpoch() < tier.EndEpoch:
+		return true
+	case tier.Start >= tier.End: // even an in-sync replica may have other records below the log start offset
+		return false
+	case log.EpochAt(tier.End-1) > tier.EndEpoch:
 		return true
 	}
 	// An older epoch at the remote end may be the result of compaction. It is not if the batch is still there, and the

@@ -106,3 +106,20 @@ func TestALeaderWithoutEpochsComparesItsBatchesWithTheBucket(t *testing.T) {
 		}
 	}
 }
+
+// A leader forgets the epochs below its log start offset, so a follower can keep an uncommitted tail there and
+// replicate behind it. Here the records below offset 3 are deleted, and the last of them had epoch 2.
+func TestANewLeaderDoesNotCompareDeletedRecordsWithTheBucket(t *testing.T) {
+	for _, tail := range []kafka.LeaderEpoch{1, 3} {
+		m := onDisk(t, Options{BrokerID: 1})
+		for _, epoch := range []kafka.LeaderEpoch{1, 1, tail, 4} {
+			appendAs(t, m, epoch)
+		}
+		m.follow(t, replicated(5, 2, 1))
+		p := m.follow(t, replicated(6, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
+			&image.TierState{Start: 3, End: 3, EndEpoch: 2}))
+		if start, end := p.log.LogStartOffset(), p.log.EndOffset(); start != 3 || end != 4 {
+			t.Errorf("with a tail of epoch %d, the log has the offsets [%d, %d), want [3, 4)", tail, start, end)
+		}
+	}
+}

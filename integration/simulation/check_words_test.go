@@ -17,7 +17,7 @@ type alarm struct {
 func alarms() []alarm {
 	return []alarm{
 		{"committed records are lost", lossAllowed},
-		{"discarding local log that lacks the newest records in tiered storage", lossAllowed},
+		{"discarding local log that lacks the newest records in tiered storage", discardAllowed},
 		{"hidden records are lost", lossAllowed},
 		{"request handler panicked", nil},
 		{"log rejects appends because it ends before the remote end offset", diskHarmed},
@@ -68,6 +68,20 @@ func attribute(record slog.Record, key string) string {
 }
 
 func lossAllowed(a *actor, _ *node, record slog.Record) bool {
+	since := a.excusedSince()
+	return a.loggedPartitionIs(record, func(h *history) bool { return h.lost(anyOffset, since) })
+}
+
+// discardAllowed also excuses a log that has only deleted offsets. No leader could tell it of a divergence among them.
+func discardAllowed(a *actor, n *node, record slog.Record) bool {
+	end, err := strconv.ParseInt(attribute(record, "end"), 10, 64)
+	a.must("find the end offset in a log line", err)
+	return lossAllowed(a, n, record) || attribute(record, "end") == attribute(record, "remote_end") &&
+		a.loggedPartitionIs(record, func(h *history) bool { return h.spec.Tier != nil && end <= h.spec.Tier.Start })
+}
+
+// loggedPartitionIs tests the history of the partition that a log line names.
+func (a *actor) loggedPartitionIs(record slog.Record, matches func(*history) bool) bool {
 	name := attribute(record, "partition")
 	if topic := attribute(record, "topic"); topic != "" {
 		name = topic + "-" + name
@@ -75,11 +89,10 @@ func lossAllowed(a *actor, _ *node, record slog.Record) bool {
 	dash := strings.LastIndex(name, "-")
 	number, err := strconv.ParseInt(name[dash+1:], 10, 32)
 	a.must("find the partition of a log line", err)
-	since := a.excusedSince()
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
 	return slices.ContainsFunc(a.model.historiesOf(name[:dash]), func(h *history) bool {
-		return h.name.Partition == int32(number) && h.lost(anyOffset, since)
+		return h.name.Partition == int32(number) && matches(h)
 	})
 }
 
