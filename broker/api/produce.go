@@ -167,6 +167,7 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 	})
 	if err != nil {
 		c.fail(answer, p, c.unverified(entry, err))
+		withholdLogStart(answer, entries.Records())
 		return p
 	}
 	answer.BaseOffset = appended.BaseOffset
@@ -258,6 +259,18 @@ func logStartFor(p *replica.Partition, err error) int64 {
 		return -1
 	}
 	return log.ShownStartOffset()
+}
+
+// withholdLogStart does not tell a transactional producer that deleted records may explain a sequence or epoch error.
+// franz-go would retry with a new epoch and report nothing. That aborts the records that its transaction has so far, in
+// all partitions, and it would then commit the rest.
+func withholdLogStart(response *wire.ProducePartitionResponse, records []byte) {
+	if response.ErrorCode != kafka.OutOfOrderSequenceNumber && response.ErrorCode != kafka.InvalidProducerEpoch {
+		return
+	}
+	if _, transactional := transactionalBatch(records); transactional && response.LogStartOffset > 0 {
+		response.LogStartOffset = -1
+	}
 }
 
 // finish answers after the commit. A partition whose commit failed loses its offset: what became of its records is
