@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -49,10 +51,14 @@ func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
 // mayProve tells whether the leader may learn how far the log goes. A damaged one that is out of sync stays so.
 func (p *Partition) mayProve(state *leadership) error {
 	unfit := func() error {
-		if err := p.log.Err(); err != nil || state.inSync {
-			return err
+		err := p.log.Err()
+		if err == nil && !state.inSync {
+			err = p.log.Damage()
 		}
-		return p.log.Damage()
+		if err == nil && p.log.Closed() { // checked last: the files of its replacement make a missing segment look present
+			err = fmt.Errorf("the log of %s is closed: %w", p.topicPartition, kafka.KafkaStorageError)
+		}
+		return err
 	}
 	if err := unfit(); err != nil {
 		return err

@@ -155,6 +155,9 @@ func (l *Log) saveNewestProducers() error {
 	return l.env.store.Set(l.keys.at(producerKind, newest.Offset), newest.append(nil))
 }
 
+// Closed reports whether the log is out of service for good. Its offsets may then describe deleted files.
+func (l *Log) Closed() bool { return l.retired.Load() }
+
 // retire takes the log out of service for good and closes its files as their readers finish. It returns how long the
 // folder of a deleted log stays.
 func (l *Log) retire() time.Duration {
