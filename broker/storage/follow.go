@@ -197,6 +197,7 @@ func (l *Log) settleMaxTimestamp(active *segment) {
 		return // the last offset of the batch is near
 	}
 	active.findMaxTimestampOffset(file)
+	l.unsaved.Store(true) // the last checkpoint may have the guess
 	l.rest()
 }
 
