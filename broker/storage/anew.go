@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"path"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -10,11 +11,11 @@ import (
 // state database has the directory to which each log belongs. So this is told from a folder that somebody has removed,
 // which must not look like an empty log; also if the broker crashes before the partition has begun anew.
 
-// GiveUp lets go of a log that belongs to another directory from now on. A healthy log is renamed to a stray
-// directory, which an erasure can remove. The files of an offline log stay as they are.
+// GiveUp lets go of a log that belongs to another directory from now on. It is renamed to a stray directory, which an
+// erasure can remove. The files in a failed log directory stay as they are.
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
-	l := m.logs[tp]
+	l, unopened := m.logs[tp], m.offline[tp]
 	m.takeOut(tp)
 	done := m.reserve(tp)
 	m.mu.Unlock()
@@ -34,12 +35,19 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 	if err := m.env.setHome(keys, from); err != nil {
 		return fmt.Errorf("discard the log of %s: %w", tp, err)
 	}
-	if l == nil || l.Err() != nil {
+	var dir *directory
+	var folder string
+	if l != nil {
+		dir, folder = l.dir(), l.folder().path()
+	} else if unopened.Dir != "" {
+		dir, folder = m.directoryAt(unopened.Dir), path.Join(unopened.Dir, tp.String())
+	}
+	if dir == nil || dir.err() != nil || m.isGone(folder) {
 		return nil
 	}
-	if _, err := m.putAside(l.dir(), l.folder().path(), tp, id, "an outdated copy of a log"); err != nil {
+	if _, err := m.putAside(dir, folder, tp, id, "an outdated copy of a log"); err != nil {
 		return fmt.Errorf("rename the outdated log %s, which blocks erasures until the broker is restarted: %w",
-			l.folder().path(), l.dir().judge(err))
+			folder, dir.judge(err))
 	}
 	return nil
 }
