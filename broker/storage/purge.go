@@ -79,7 +79,8 @@ func (m *Manager) purgeFolder(dir *directory, name string, purge Purge) error {
 	case !errors.Is(err, errNotPurged):
 		return err
 	case !leftover.Unused && strings.HasSuffix(name, damagedFolderSuffix):
-		return fmt.Errorf("%w: wait until the replica is in sync with another one, or delete the directory", err)
+		return fmt.Errorf("%w: wait until the replica is in sync with another one; if the directory is still there then, "+
+			"recover any lost records from it and delete it", err)
 	case !leftover.Unused:
 		return err
 	case strings.HasSuffix(name, strayFolderSuffix):
