@@ -155,7 +155,7 @@ func (r *recoverResult) writeBehind(w io.Writer) error {
 	}
 	if r.Refused == "" {
 		fmt.Fprintf(w, "\n"+
-			"Anything that the lost nodes did after %s is unknown: changes to topics, settings and ACLs, and\n"+
+			"Anything that the lost nodes did after %s may be lost: changes to topics, settings and ACLs, and\n"+
 			"records that they acknowledged without the surviving nodes, unless these are in the object store.\n"+
 			"After the start, check `firn undo list` and legal holds: an undo or a hold may have to be repeated.\n",
 			r.Position)

@@ -25,7 +25,7 @@ VOTER  ADDRESS  STATE
 3      n3:9093  it is this node, which is stopped
 `
 	const unknown = `
-Anything that the lost nodes did after 7:1042 is unknown: changes to topics, settings and ACLs, and
+Anything that the lost nodes did after 7:1042 may be lost: changes to topics, settings and ACLs, and
 records that they acknowledged without the surviving nodes, unless these are in the object store.
 After the start, check ` + "`firn undo list`" + ` and legal holds: an undo or a hold may have to be repeated.
 `
