@@ -67,11 +67,26 @@ func (a *actor) finishErasures(current func() *image.Image, options ...kgo.Opt) 
 				_, _ = alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
 			}
 			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted {
+				a.deleteLostRecords(erase.Describe(img, e).Waiting)
 				return fmt.Errorf("the erasure in %s is %v: %q", e.Topic, e.Stage, erase.Describe(img, e).Waiting)
 			}
 		}
 		return nil
 	})
+}
+
+// deleteLostRecords deletes the corrupt logs that an erasure waits for, if brokers keep them for their lost records.
+func (a *actor) deleteLostRecords(waiting []string) {
+	for _, reason := range waiting {
+		var id kafka.BrokerID
+		var segment string
+		if _, err := fmt.Sscanf(reason, "waiting for broker %d: %s", &id, &segment); err != nil {
+			continue
+		}
+		if directory := path.Dir(segment); a.mayHoldLostRecords(path.Base(directory)) {
+			a.tracef("deletes %s of broker %d: %v", directory, id, a.nodeOf(id).files().RemoveAll(directory))
+		}
+	}
 }
 
 func readErased(a *actor) {

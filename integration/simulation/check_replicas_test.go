@@ -201,13 +201,14 @@ func sameLatestValues(served []logCopy) error {
 	return nil
 }
 
-// withKnownEpochs omits the remote batches before the first one that a replica has copied again after a loss. The source
-// of a link may have compacted them away by then.
+// withKnownEpochs omits the remote batches before the first one that a replica has of their epoch. It may have copied
+// that part from the source of a link itself, after the source had compacted them away.
 func (a *actor) withKnownEpochs(p placed, r seenReplica, served logCopy) logCopy {
 	epochs := r.Epochs()
 	if topic, _ := a.newestImage().HeadingByID(p.id.ID); topic.Link != nil && len(epochs) > 0 && a.hasHoles(p.id.ID) {
 		served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
-			return batch.NextOffset() <= min(epochs[0].StartOffset, r.LocalStart)
+			return batch.NextOffset() <= min(epochs[0].StartOffset, r.LocalStart) ||
+				batch.NextOffset() <= r.LocalStart && r.EpochAt(batch.BaseOffset()) < batch.LeaderEpoch()
 		})
 	}
 	return served

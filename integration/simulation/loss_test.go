@@ -231,7 +231,9 @@ func (h *history) followRemoval(before *image.Partition) {
 		follower, alive := h.model.newest.Alive(id)
 		return !slices.Contains(h.spec.Replicas, id) || requested && alive && !follower.Sick() && !h.spec.CountsOn(id)
 	}
-	if !found || command.Flush(leader.Flush) != command.FlushNever || !slices.ContainsFunc(before.ISR, removed) {
+	endsEligibility := requested && len(h.spec.ISR) > len(before.ISR) && len(before.Eligible) > 0
+	if !found || command.Flush(leader.Flush) != command.FlushNever ||
+		!endsEligibility && !slices.ContainsFunc(before.ISR, removed) {
 		return
 	}
 	if from, lost := h.lostEverywhere(h.spec.Leader); lost {
@@ -248,12 +250,12 @@ func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
 }
 
 // allowUnclean tells the model that an operator is about to request an unclean election.
-func (s *simulation) allowUnclean(topic string, partition int32) {
+func (s *simulation) allowUnclean(topic string, partition int32, within time.Duration) {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
 	for _, h := range s.model.historiesOf(topic) {
-		if h.name.Partition == partition {
-			h.uncleanUntil = time.Now().Add(time.Minute)
+		if until := time.Now().Add(within); h.name.Partition == partition && until.After(h.uncleanUntil) {
+			h.uncleanUntil = until
 		}
 	}
 }

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,15 +25,20 @@ func (e *episode) electUnclean(wanted func(placement) bool) bool {
 		return p.Leader != kafka.NoBroker || !wanted(p)
 	})
 	for _, p := range offline {
-		e.allowUnclean(p.name.Topic, p.name.Partition)
+		e.allowUnclean(p.name.Topic, p.name.Partition, time.Minute)
 	}
-	e.requestElection(kadm.ElectLiveReplica, offline)
+	if e.requestElection(kadm.ElectLiveReplica, offline) {
+		for _, p := range offline { // the command may wait in the metadata log until the quorum is back
+			e.allowUnclean(p.name.Topic, p.name.Partition, faultsTimeout)
+		}
+	}
 	return len(offline) > 0
 }
 
-func (e *episode) requestElection(how kadm.ElectLeadersHow, partitions []placement) {
+// requestElection reports whether the outcome is unknown.
+func (e *episode) requestElection(how kadm.ElectLeadersHow, partitions []placement) (unknown bool) {
 	if len(partitions) == 0 {
-		return
+		return false
 	}
 	request := kmsg.NewPtrElectLeadersRequest()
 	request.ElectionType, request.TimeoutMillis = int8(how), e.operatorTimeoutMs()
@@ -43,6 +49,15 @@ func (e *episode) requestElection(how kadm.ElectLeadersHow, partitions []placeme
 		topic := &request.Topics[len(request.Topics)-1]
 		topic.Partitions = append(topic.Partitions, p.name.Partition)
 	}
-	_, err := operate[*kmsg.ElectLeadersResponse](e.actor, request)
+	response, err := operate[*kmsg.ElectLeadersResponse](e.actor, request)
 	e.tracef("election of type %d for %d partitions: %v", how, len(partitions), err)
+	if err != nil {
+		return true
+	}
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			unknown = unknown || kafka.Errno(p.ErrorCode) == kafka.RequestTimedOut
+		}
+	}
+	return unknown || kafka.Errno(response.ErrorCode) == kafka.RequestTimedOut
 }

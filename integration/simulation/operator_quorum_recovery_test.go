@@ -77,10 +77,10 @@ func (e *episode) recoverOn(n *node, options firn.RecoverOptions) {
 	report, err := firn.Recover(e.ended, config, p.dependencies(nil), options)
 	e.must("recover the quorum on "+n.host(), err)
 	for _, moved := range report.Moved {
-		e.allowUnclean(moved.Topic, moved.Partition)
+		e.allowUnclean(moved.Topic, moved.Partition, time.Minute)
 	}
 	for _, behind := range report.Behind {
-		e.allowUnclean(behind.Topic, behind.Partition)
+		e.allowUnclean(behind.Topic, behind.Partition, time.Minute)
 	}
 	e.tracef("recovered on %v: %d partitions moved, %d behind", n, len(report.Moved), len(report.Behind))
 }

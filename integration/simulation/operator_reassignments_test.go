@@ -126,7 +126,8 @@ func (r *reassigner) check(a *actor) {
 		}
 		return nil
 	})
-	othersMove := a.faults.replicasMoved.Load() ||
+	// The removal of a replica's directory may fail the log directory, whose replicas the controller then reassigns.
+	othersMove := a.faults.replicasMoved.Load() || a.has("removed-directory") ||
 		slices.ContainsFunc(a.settings, func(setting string) bool { return strings.HasPrefix(setting, "firn.rebalance") })
 	for _, p := range a.placements() {
 		// The controller adds replicas to an internal topic that was created while a broker was away.
@@ -173,7 +174,8 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 			// The topic may have been deleted while the broker was away, or a power loss has interrupted its creation.
 			deleted := strings.HasPrefix(name, temporaryPrefix) || strings.HasPrefix(name, undonePrefix) ||
 				strings.HasPrefix(name, linkedPrefix)
-			excused := strings.HasSuffix(name, "-stray") && (deleted ||
+			outdated := a.has("lost-log-directory") // the copy that a move had left behind
+			excused := strings.HasSuffix(name, "-stray") && (deleted || outdated ||
 				a.faults.replicasMoved.Load() || !hasRecords(files, path.Join(directory, name)))
 			if !excused && !a.mayHoldLostRecords(name) {
 				names = append(names, name)

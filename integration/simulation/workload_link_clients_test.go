@@ -144,7 +144,10 @@ func (w *movingProducer) send(a *actor, client *rawClient, p *partition, mayHave
 			p.note(a, r, "acknowledged")
 		}
 	case errors.Is(err, kerr.OutOfOrderSequenceNumber):
-		if !mayHaveGap && w.offset >= a.removableOf(p.id) {
+		p.model.mu.Lock()
+		deleted := w.offset < p.removable
+		p.model.mu.Unlock()
+		if !mayHaveGap && !deleted {
 			a.suspectUnlessLost(w.since, []string{p.topic.name}, "%v rejects %v: %v", p, w.batch, err)
 		}
 		w.batch, w.pending = nil, false
