@@ -77,13 +77,18 @@ func (l *Log) flush() error {
 		if vfs.Shortage(err) || vfs.Full(err) {
 			return l.postpone(work, err)
 		}
-		if errors.Is(err, fs.ErrNotExist) && l.dir().isThere() { // somebody has removed this folder, and no other
-			return l.fail(err)
-		}
-		return l.dir().fail(err)
+		return l.failSync(err)
 	}
 	l.env.metrics.flushSeconds.Observe(time.Since(start).Seconds())
 	return l.finishFlush(work)
+}
+
+// failSync fails the log directory, or only this log if its own directory was removed.
+func (l *Log) failSync(err error) error {
+	if errors.Is(err, fs.ErrNotExist) && l.dir().isThere() {
+		return l.fail(err)
+	}
+	return l.dir().fail(err)
 }
 
 // flushAgain is how long a flush waits that has failed for a reason which passes.

@@ -286,7 +286,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 		}
 	}
 	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
-		return l.dir().fail(err)
+		return l.failSync(err)
 	}
 	err := l.env.store.Set(l.keys.at(segmentKind, baseOffset), noted.state.append(nil))
 	for _, base := range noted.replaced {
@@ -306,7 +306,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 	}
 	// Without the note a start would take files that a power cut brings back for segments of the log.
 	if err := l.env.fs.SyncDir(l.folder().path()); err != nil {
-		return l.dir().fail(err)
+		return l.failSync(err)
 	}
 	if err := l.env.store.Delete(l.keys.at(rewriteKind, baseOffset)); err != nil {
 		return fmt.Errorf("record that %s was rewritten: %w", l.topicPartition, err)

@@ -177,7 +177,7 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 		return l.fail(err)
 	}
 	if err := l.env.fs.SyncDir(l.folder().path()); err != nil { // no file goes before what replaces it is there
-		return l.dir().fail(err)
+		return l.failSync(err)
 	}
 	for _, s := range slices.Backward(dropped) {
 		if err := l.forget(s.baseOffset); err != nil {

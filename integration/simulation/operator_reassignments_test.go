@@ -126,8 +126,7 @@ func (r *reassigner) check(a *actor) {
 		}
 		return nil
 	})
-	// The removal of a replica's directory may fail the log directory, whose replicas the controller then reassigns.
-	othersMove := a.faults.replicasMoved.Load() || a.has("removed-directory") ||
+	othersMove := a.faults.replicasMoved.Load() ||
 		slices.ContainsFunc(a.settings, func(setting string) bool { return strings.HasPrefix(setting, "firn.rebalance") })
 	for _, p := range a.placements() {
 		// The controller adds replicas to an internal topic that was created while a broker was away.
