@@ -45,6 +45,16 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 	})
 }
 
+// DeleteTopic repeats a deletion by the lost nodes. The objects stay in the bucket, because the topic's last settings
+// are unknown. If it is undoable, SetDeleted or AddTopic must follow with its current state.
+func (r *Recovery) DeleteTopic(id kafka.TopicID, undoable bool) error {
+	deletion := command.DeleteTopic{ID: id, ElapsedMs: r.image.ElapsedMs, Keep: true}
+	if undoable {
+		deletion.DeletedAt = 1 // earlier than any real deletion
+	}
+	return r.change(func(t *transition) error { return t.deleteTopic(deletion) })
+}
+
 // DropDeleted gives up a deleted topic that the lost nodes had dropped, and whose objects may be gone.
 func (r *Recovery) DropDeleted(id kafka.TopicID) error {
 	return r.change(func(t *transition) error {

@@ -191,6 +191,17 @@ func (r *Recovery) RaiseLevel(level int16) error {
 	})
 }
 
+// SetBrokerConfigs replaces the dynamic settings of some brokers, and under the name "" those of the cluster.
+func (r *Recovery) SetBrokerConfigs(all map[string]map[string]string) error {
+	return r.change(func(t *transition) error {
+		for name, configs := range all {
+			t.image = t.image.WithBrokerConfig(name, configs)
+			t.setConfigs(keyBrokerConfig, name, configs)
+		}
+		return nil
+	})
+}
+
 // Items is a partition's tier state with the top level of its manifest. The state is nil if tiering has not begun.
 func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
 	partition, found := r.image.PartitionByID(tp)
@@ -203,7 +214,9 @@ func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command
 
 // SetHistory replaces what the metadata says of a partition in the bucket. Uploads that were reserved are forgotten:
 // some of them may be part of the log now. The others stay in the bucket until that is compared with the metadata.
-func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition) error {
+func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition,
+	endEpoch kafka.LeaderEpoch,
+) error {
 	return r.change(func(t *transition) error {
 		topic, known := t.image.TopicByID(tp.ID)
 		if !known || int(tp.Partition) >= len(topic.Partitions) {
@@ -224,9 +237,16 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 		})
 		t.setPartition(next, int(tp.Partition))
 		t.image = t.image.WithTopic(next)
-		version := max(found.Version, tierOf(topic.Partitions[tp.Partition]).Version) + epochJump
+		before := tierOf(topic.Partitions[tp.Partition])
+		version := max(found.Version, before.Version) + epochJump
+		if t.image.FeatureLevel(command.Feature) == 0 {
+			endEpoch = kafka.NoLeaderEpoch // its format has none
+		} else if before.End == found.End && before.HasEndEpoch() {
+			endEpoch = before.EndEpoch
+		}
 		t.setTier(tp, next.Partitions[tp.Partition].Epoch, image.TierState{
 			Start: found.Start, End: found.End, Version: version, Bytes: found.Bytes, Segments: found.Segments,
+			EndEpoch: max(endEpoch, 0), EndsInEpochZero: endEpoch == 0,
 			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
 		})
 		return nil

@@ -52,6 +52,8 @@ type RecoverReport struct {
 	Logs []MetadataLog `json:"logs"`
 	// Longest is the node with the longest log among this one and the Logs that are known. If they are equal it is Node.
 	Longest int32 `json:"longest"`
+	// Warnings name the topics that the recovery deletes, or for which it enables tiered storage again.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // BehindPartition is a partition that goes on with the longest log of some brokers, and with what the bucket has if it
@@ -142,7 +144,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	if err == nil {
 		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links.Links, found.Links.ByTopic()),
-			left.RaiseProducerIDs(found.NextProducerID))
+			left.RaiseProducerIDs(found.NextProducerID), left.SetBrokerConfigs(found.BrokerConfigs))
 	}
 	if err != nil || !options.Execute {
 		return report, err
@@ -273,6 +275,7 @@ func findHistory(
 // takeTopics updates the known and the deleted topics from the bucket.
 func (r *RecoverReport) takeTopics(left *metastore.Recovery, lost []kafka.BrokerID, found *plan.Continued) error {
 	topics := found.Known
+	r.Warnings = found.Warnings
 	for i := range topics {
 		placed, err := left.UpdateTopic(foundTopic(&topics[i]), lost)
 		if err != nil {
@@ -320,7 +323,7 @@ func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic,
 	r.Found = append(r.Found, FoundHistory{Topic: topic.Name, Partition: partition, Before: before, End: found.End})
 	history := restoredHistory(found)
 	history.Undo = command.Undo(found.LocalUndo)
-	return left.SetHistory(tp, history)
+	return left.SetHistory(tp, history, found.EndEpoch)
 }
 
 func foundTopic(found *plan.Topic) command.RestoredTopic {

@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -25,12 +24,22 @@ type Continued struct {
 	Erasures       []*image.Erasure
 	Links          checkpoint.Links
 	NextProducerID int64
+	BrokerConfigs  map[string]map[string]string // by broker id, and "" for the cluster; nil without such a checkpoint
+	// Warnings describe the changes that the operator may not expect.
+	Warnings []string
+}
+
+// Survivor is the metadata that is left.
+type Survivor interface {
+	manifest.Source
+	// DeleteTopic deletes a topic, but not its objects.
+	DeleteTopic(id kafka.TopicID, undoable bool) error
 }
 
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
 // is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts.
 // A topic without tiered partitions is listed only if both the metadata and a newer checkpoint have it.
-func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Source) (*Continued, error) {
+func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor) (*Continued, error) {
 	img := left.Image()
 	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)
 	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
@@ -41,7 +50,11 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
 		result.Erasures, result.Links, result.NextProducerID = read.Erasures, read.Links, read.Root.NextProducerID
-		result.FeatureLevel = read.Root.FeatureLevel
+		result.FeatureLevel, result.BrokerConfigs = read.Root.FeatureLevel, newerBrokerConfigs(img, &read.Root)
+		if err := result.applyDeletions(left, read); err != nil {
+			return nil, err
+		}
+		img = left.Image()
 		for i := range read.Deleted {
 			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
 		}
@@ -64,10 +77,11 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left manifest.Sour
 	if err != nil {
 		return nil, err
 	}
-	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err != nil || len(unknown) == 0 {
-		return result, err
+	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err == nil && len(unknown) > 0 {
+		result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
 	}
-	result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
+	result.keepTiered(result.Known)
+	result.keepTiered(result.Added)
 	return result, err
 }
 
@@ -91,24 +105,9 @@ func describeKnown(left manifest.Source, newer map[kafka.TopicID]*checkpoint.Top
 }
 
 // takeNewer takes the settings, the added partitions and the tiered partitions of a newer description. They belong
-// together: outdated settings could remove the records that the newer ones kept. The lists of throttled replicas stay,
-// because reassignments continue from the metadata.
+// together: outdated settings could remove the records that the newer ones kept.
 func takeNewer(topic, newer *checkpoint.Topic) {
-	isThrottle := func(name string) bool { return strings.HasSuffix(name, ".replication.throttled.replicas") }
-	configs := map[string]string{}
-	for name, value := range newer.Configs {
-		if !isThrottle(name) {
-			configs[name] = value
-		}
-	}
-	for name, value := range topic.Configs {
-		if isThrottle(name) {
-			configs[name] = value
-		}
-	}
-	if topic.Configs = nil; len(configs) > 0 {
-		topic.Configs = configs
-	}
+	topic.Configs = newerConfigs(topic.Configs, newer.Configs)
 	for i := range newer.Partitions {
 		if i >= len(topic.Partitions) {
 			topic.Partitions = append(topic.Partitions, newer.Partitions[i])

@@ -1,11 +1,14 @@
 package restore_test
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/restore"
 )
 
@@ -35,8 +38,12 @@ func TestARecoveryFindsTheProducerIDRangeOfANewerCheckpoint(t *testing.T) {
 	c.image = c.image.With(func(next *image.Image) { next.Index, next.NextProducerID = older.Index+10, 7<<32 })
 	c.checkpoint()
 	c.image = older
-	found, err := restore.Continue(t.Context(), c.bucket, c)
+	found, err := restore.Continue(t.Context(), c.bucket, withoutDeletions{c})
 	if must(t, err); found.NextProducerID != 7<<32 {
 		t.Errorf("the next producer id is %d", found.NextProducerID)
 	}
 }
+
+type withoutDeletions struct{ manifest.Source }
+
+func (withoutDeletions) DeleteTopic(kafka.TopicID, bool) error { return errors.ErrUnsupported }

@@ -90,6 +90,8 @@ type Partition struct {
 	Undo          image.Undo // with the times that are left
 	// LocalUndo also has the hidden ranges beyond End, for a cluster that keeps its local logs.
 	LocalUndo image.Undo
+	// EndEpoch is the leader epoch of the last record before End, or kafka.NoLeaderEpoch if that is unknown.
+	EndEpoch kafka.LeaderEpoch
 }
 
 // ShownStart returns the log start offset that clients see.
@@ -276,7 +278,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	to := &topic.Partitions[index]
 	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
 	to.Tiered, to.Version, to.Items = true, from.Version, from.Items
-	to.Segments, to.Bytes = from.Segments, from.Bytes
+	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
 	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, from.End
 	edge := checkpoint.Edge{ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch}
 	if len(from.Items) > 0 {
@@ -308,6 +310,9 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	}
 	for _, start := range to.Epochs {
 		to.LeaderEpoch = max(to.LeaderEpoch, start.Epoch)
+		if last.EndOffset == to.End && start.StartOffset < to.End {
+			to.EndEpoch = start.Epoch
+		}
 	}
 	return nil
 }

@@ -153,6 +153,9 @@ func (r *recoverResult) writeBehind(w io.Writer) error {
 			return err
 		}
 	}
+	if len(r.Warnings) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(r.Warnings, "\n"))
+	}
 	if r.Refused == "" {
 		fmt.Fprintf(w, "\n"+
 			"Anything that the lost nodes did after %s may be lost: changes to topics, settings and ACLs, and\n"+

@@ -1,0 +1,89 @@
+package restore
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// applyDeletions repeats the deletions of topics that cannot continue: a tiered topic has taken the name, or the
+// objects may be gone. Any other topic stays, although the checkpoint shows that it was deleted.
+func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) error {
+	listed, owners := map[kafka.TopicID]bool{}, map[string]kafka.TopicID{}
+	for i := range read.Deleted {
+		listed[read.Deleted[i].Topic.ID] = true
+	}
+	for i := range read.Topics {
+		topic := &read.Topics[i]
+		if listed[topic.ID] = true; topic.Tiered() {
+			owners[topic.Name] = topic.ID
+		}
+	}
+	for topic := range left.Image().Topics() {
+		owner, named := owners[topic.Name]
+		replaced, dropped := named && owner != topic.ID, !listed[topic.ID] && topic.HasRemoteSegments()
+		if topic.Attached() || kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
+			continue
+		}
+		if err := left.DeleteTopic(topic.ID, listed[topic.ID]); err != nil {
+			return err
+		}
+		c.Warnings = append(c.Warnings,
+			fmt.Sprintf("The lost nodes had deleted topic %s (id %s). The recovery repeats that.", topic.Name, topic.ID))
+	}
+	return nil
+}
+
+// keepTiered cancels each unfinished disabling of tiered storage. It would delete the records that no replica has on
+// its disk, and the replicas that had them may be lost.
+func (c *Continued) keepTiered(topics []Topic) {
+	const enable = "remote.storage.enable"
+	for i := range topics {
+		topic := &topics[i]
+		if strings.EqualFold(strings.TrimSpace(topic.Configs[enable]), "false") &&
+			slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return p.Segments > 0 }) {
+			topic.Configs = maps.Clone(topic.Configs)
+			topic.Configs[enable] = "true"
+			c.Warnings = append(c.Warnings, fmt.Sprintf("Tiered storage was being disabled for topic %s. The recovery "+
+				"enables it again, because the bucket may have the only copy.", topic.Name))
+		}
+	}
+}
+
+// newerBrokerConfigs returns the dynamic broker settings of a checkpoint, which are the defaults of its topics.
+func newerBrokerConfigs(img *image.Image, root *checkpoint.Root) map[string]map[string]string {
+	all := map[string]map[string]string{"": newerConfigs(img.BrokerConfig(""), root.BrokerConfigs)}
+	for _, name := range slices.Concat(img.BrokerConfigNames(), slices.Collect(maps.Keys(root.SingleBrokerConfigs))) {
+		if name != "" && !strings.HasPrefix(name, "-") { // under a negative id, a node publishes its static settings
+			all[name] = newerConfigs(img.BrokerConfig(name), root.SingleBrokerConfigs[name])
+		}
+	}
+	return all
+}
+
+// newerConfigs returns the newer settings with the older throttles, because reassignments continue from the metadata.
+func newerConfigs(older, newer map[string]string) map[string]string {
+	isThrottle := func(name string) bool {
+		return strings.Contains(name, ".replication.throttled.") || name == "firn.reassign.note"
+	}
+	configs := map[string]string{}
+	for name, value := range newer {
+		if !isThrottle(name) {
+			configs[name] = value
+		}
+	}
+	for name, value := range older {
+		if isThrottle(name) {
+			configs[name] = value
+		}
+	}
+	if len(configs) == 0 {
+		return nil
+	}
+	return configs
+}
