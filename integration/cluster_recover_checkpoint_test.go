@@ -123,3 +123,62 @@ func TestMissedDeletionWhoseObjectsAreGoneIsRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestAQuorumRecoveryIgnoresTheAbandonedUploadOfAnEarlierLeader(t *testing.T) {
+	withOneVoter(t, func(c *cluster) {
+		c.begin(2)
+		c.createOn([]int{2, 4}, "t", tiered(map[string]string{
+			"min.insync.replicas": "1", "unclean.leader.election.enable": "true", "local.retention.ms": "-2",
+		}))
+		c.batches("t", 0, 0, 20)
+		c.sleep(10 * time.Second)
+		c.stop(4)
+		c.members[2].bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: objectstore.LoseAnswer()})
+		c.batches("t", 0, 1000, 20)
+		c.sleep(10 * time.Second)
+		c.stop(2)
+		c.wipe(2)
+		c.configure(1, "t", "remote.log.copy.disable=true") // stands for the hour until the next segment is rolled
+		c.begin(4)
+		c.sleep(30 * time.Second)
+		sent := c.batches("t", 0, 20, 100)
+		expectSame(t, c.read("t", 0, 20), sent)
+		c.stop(4)
+		c.loseTheVoter(2)
+		expectEqual(t, "log end offset", c.offsetAt("t", 0, latest), 120)
+		expectSame(t, c.read("t", 0, 20), sent)
+	})
+}
+
+func TestMissedRecreationLetsTheSurvivorFinishTheLastUpload(t *testing.T) {
+	withOneVoter(t, func(c *cluster) {
+		c.createOn([]int{4}, "t", tiered(nil))
+		sent := c.batches("t", 0, 0, 20)
+		c.sleep(10 * time.Second)
+		refuse := objectstore.Refuse()
+		c.breakBucket(&refuse)
+		sent = append(sent, c.batches("t", 0, 20, 40)...)
+		c.stop(4)
+		c.breakBucket(nil)
+		c.deleteTopic("t")
+		c.createOn([]int{1}, "t", tiered(nil))
+		c.batches("t", 0, 1000, 20)
+		c.loseTheVoter()
+		c.sleep(time.Minute)
+		c.undoTopic("t", `{"as":"old"}`)
+		c.sleep(30 * time.Second)
+		expectSame(t, c.read("old", 0, 0), sent)
+	})
+}
+
+func TestMissedCreationUnderACollidingNameIsRecovered(t *testing.T) {
+	withOneVoter(t, func(c *cluster) {
+		c.createOn([]int{1, 4}, "a_b", map[string]string{"remote.storage.enable": "false"})
+		c.stop(4)
+		c.deleteTopic("a_b")
+		c.createOn([]int{1}, "a.b", tiered(nil))
+		sent := c.batches("a.b", 0, 0, 20)
+		c.loseTheVoter()
+		expectSame(t, c.read("a.b", 0, 0), sent)
+	})
+}

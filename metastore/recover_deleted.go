@@ -10,7 +10,8 @@ import (
 )
 
 // SetDeleted adds a deleted topic that can be brought back, or replaces the one with its id. Its wait starts again, and
-// last uploads that are not done count as unsure. Its partitions need neither replicas nor directories.
+// last uploads that are not done count as unsure. After DeleteTopic, surviving replicas may still finish them. Its
+// partitions need neither replicas nor directories.
 func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.DeleteTopic, uploads []image.LastUpload,
 	groups []command.SavedGroup,
 ) error {
@@ -19,8 +20,12 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 			ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
 			ReplicationFactor: max(found.ReplicationFactor, 1),
 		}
+		var withLogs []*image.Partition
 		if before, known := t.image.Deleted(found.ID); known {
 			topic.FirstEpoch, topic.FormerNames = before.NextEpoch(), formerNames(before, found.Name)
+			if before.DeletedAt == repeatedDeletion && before.Topic.Name == found.Name {
+				topic.FirstEpoch, withLogs = before.Topic.FirstEpoch, before.Topic.Partitions
+			}
 			groups = append(t.savedGroups(found.ID), groups...)
 			t.purgeDeleted(before, 0)
 		}
@@ -35,9 +40,11 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 			t.setItems(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, nil, p.Items)
 		}
 		t.keepDeleted(topic, deletion, t.image.ElapsedMs)
-		t.changeDeleted(topic.ID, func(i int, _ *image.Partition, upload *image.LastUpload) {
+		t.changeDeleted(topic.ID, func(i int, p *image.Partition, upload *image.LastUpload) {
 			if upload.Done, upload.Unsure = true, true; i < len(uploads) && uploads[i].Done {
 				*upload = uploads[i]
+			} else if i < len(withLogs) {
+				upload.Done, p.ISR = false, withLogs[i].ISR
 			}
 		})
 		t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
@@ -45,12 +52,15 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 	})
 }
 
+// repeatedDeletion is the deletion time that DeleteTopic sets. It is earlier than any real one.
+const repeatedDeletion = 1
+
 // DeleteTopic repeats a deletion by the lost nodes. The objects stay in the bucket, because the topic's last settings
 // are unknown. If it is undoable, SetDeleted or AddTopic must follow with its current state.
 func (r *Recovery) DeleteTopic(id kafka.TopicID, undoable bool) error {
 	deletion := command.DeleteTopic{ID: id, ElapsedMs: r.image.ElapsedMs, Keep: true}
 	if undoable {
-		deletion.DeletedAt = 1 // earlier than any real deletion
+		deletion.DeletedAt = repeatedDeletion
 	}
 	return r.change(func(t *transition) error { return t.deleteTopic(deletion) })
 }

@@ -135,7 +135,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return report, err
 	}
-	found, err := findHistory(ctx, parts, left, cfg, deps)
+	found, err := findHistory(ctx, parts, left, cfg, deps, options.Lost)
 	if err == nil {
 		err = report.takeTopics(left, options.Lost, found)
 	}
@@ -257,6 +257,7 @@ func controllerAddress(cfg config.Config) (string, error) {
 // findHistory reads what the bucket has, and raises the feature level to match it.
 func findHistory(
 	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
+	lost []kafka.BrokerID,
 ) (*plan.Continued, error) {
 	if !cfg.Tier.Enabled {
 		return &plan.Continued{}, nil
@@ -265,7 +266,7 @@ func findHistory(
 	if err != nil {
 		return nil, err
 	}
-	found, err := plan.Continue(ctx, bucket, left)
+	found, err := plan.Continue(ctx, bucket, left, lost)
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}

@@ -39,7 +39,9 @@ type Survivor interface {
 // Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
 // is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts.
 // A topic without tiered partitions is listed only if both the metadata and a newer checkpoint have it.
-func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor) (*Continued, error) {
+func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, lost []kafka.BrokerID) (
+	*Continued, error,
+) {
 	img := left.Image()
 	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)
 	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
@@ -77,8 +79,9 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor) (*C
 	if err != nil {
 		return nil, err
 	}
-	if result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed); err == nil && len(unknown) > 0 {
-		result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown)
+	result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed, fences(img, lost))
+	if err == nil && len(unknown) > 0 {
+		result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown, nil)
 	}
 	result.keepTiered(result.Known)
 	result.keepTiered(result.Added)
@@ -118,11 +121,12 @@ func takeNewer(topic, newer *checkpoint.Topic) {
 }
 
 func continued(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, source manifest.Source,
-	topics []checkpoint.Topic,
+	topics []checkpoint.Topic, fences map[kafka.TopicIDPartition]kafka.LeaderEpoch,
 ) ([]Topic, error) {
-	p := &planner{bucket: bucket, cluster: cluster, plan: &Plan{}, manifests: manifest.New(manifest.Options{
+	p := &planner{bucket: bucket, cluster: cluster, plan: &Plan{}, fences: fences}
+	p.manifests = manifest.New(manifest.Options{
 		Source: source, Bucket: bucket, ClusterID: cluster, CacheBytes: cacheBytes,
-	})}
+	})
 	err := p.addTopics(ctx, topics)
 	return p.plan.Topics, err
 }

@@ -15,17 +15,18 @@ import (
 // objects may be gone. Any other topic stays, although the checkpoint shows that it was deleted.
 func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) error {
 	listed, owners := map[kafka.TopicID]bool{}, map[string]kafka.TopicID{}
+	canonical := strings.NewReplacer(".", "_").Replace // names that differ only in these characters collide
 	for i := range read.Deleted {
 		listed[read.Deleted[i].Topic.ID] = true
 	}
 	for i := range read.Topics {
 		topic := &read.Topics[i]
 		if listed[topic.ID] = true; topic.Tiered() {
-			owners[topic.Name] = topic.ID
+			owners[canonical(topic.Name)] = topic.ID
 		}
 	}
 	for topic := range left.Image().Topics() {
-		owner, named := owners[topic.Name]
+		owner, named := owners[canonical(topic.Name)]
 		replaced, dropped := named && owner != topic.ID, !listed[topic.ID] && topic.HasRemoteSegments()
 		if topic.Attached() || kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
 			continue
@@ -37,6 +38,21 @@ func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) e
 			fmt.Sprintf("The lost nodes had deleted topic %s (id %s). The recovery repeats that.", topic.Name, topic.ID))
 	}
 	return nil
+}
+
+// fences returns the leader epochs of the partitions that have a surviving replica with all committed records. An
+// uncommitted upload of an earlier epoch adds nothing to that replica, and after an unclean election it contradicts it.
+func fences(img *image.Image, lost []kafka.BrokerID) map[kafka.TopicIDPartition]kafka.LeaderEpoch {
+	epochs := map[kafka.TopicIDPartition]kafka.LeaderEpoch{}
+	for topic := range img.Topics() {
+		for i, p := range topic.Partitions {
+			survives := func(id kafka.BrokerID) bool { return p.CountsOn(id) && !slices.Contains(lost, id) }
+			if slices.ContainsFunc(p.Replicas, survives) {
+				epochs[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] = p.Epoch
+			}
+		}
+	}
+	return epochs
 }
 
 // keepTiered cancels each unfinished disabling of tiered storage. It would delete the records that no replica has on

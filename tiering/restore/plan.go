@@ -239,6 +239,8 @@ type planner struct {
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
 	uploads   []image.LastUpload // of the one topic that is planned, if that is deleted
+	// fences has, for some partitions, the lowest leader epoch whose uploads continue the log.
+	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch
 }
 
 func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {
@@ -283,6 +285,9 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	edge := checkpoint.Edge{ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch}
 	if len(from.Items) > 0 {
 		edge.LeaderEpoch = from.Items[len(from.Items)-1].Summary().LeaderEpoch
+	}
+	if fence, found := p.fences[tp]; found {
+		edge.LeaderEpoch = max(edge.LeaderEpoch, fence)
 	}
 	forward, err := p.rollForward(ctx, topic, edge)
 	if err != nil {
