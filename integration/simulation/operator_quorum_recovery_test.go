@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn"
@@ -81,6 +82,11 @@ func (e *episode) recoverOn(n *node, options firn.RecoverOptions) {
 	}
 	for _, behind := range report.Behind {
 		e.allowUnclean(behind.Topic, behind.Partition, time.Minute)
+	}
+	for _, t := range e.sharedTopics() {
+		if strings.Contains(strings.Join(report.Warnings, " "), "disabled for topic "+t.name+".") {
+			e.faults.tieredAgain.Store(t.name, true)
+		}
 	}
 	e.tracef("recovered on %v: %d partitions moved, %d behind", n, len(report.Moved), len(report.Behind))
 }

@@ -16,7 +16,9 @@ type scheduler struct {
 	permanence float64
 	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
 	replicasMoved atomic.Bool
-	aftershocks   atomic.Bool // they have been scheduled
+	// tieredAgain has the names of the topics for which a quorum recovery has enabled tiered storage.
+	tieredAgain sync.Map
+	aftershocks atomic.Bool // they have been scheduled
 
 	mu         sync.Mutex // guards the fields below
 	claimed    map[any]bool

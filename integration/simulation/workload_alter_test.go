@@ -43,6 +43,9 @@ func alterTopics(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
 		for _, t := range a.sharedTopics() {
+			if _, enabled := a.faults.tieredAgain.Load(t.name); enabled {
+				delete(expected[t.name], "remote.storage.enable")
+			}
 			if !unsure[t.name] && !a.has("missed-changes") {
 				a.within(time.Minute, t.name+" has its settings", func() error { return hasSettings(admin, t.name, expected[t.name]) })
 			}
