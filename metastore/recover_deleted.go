@@ -2,6 +2,7 @@ package metastore
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -9,22 +10,33 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
+// FoundUpload is what the bucket has of the last upload of a deleted partition.
+type FoundUpload struct {
+	image.LastUpload
+	EndEpoch kafka.LeaderEpoch // of the last remote record, or kafka.NoLeaderEpoch
+	Undo     command.Undo      // with the hidden records that are not uploaded
+}
+
 // SetDeleted adds a deleted topic that can be brought back, or replaces the one with its id. Its wait starts again, and
-// last uploads that are not done count as unsure. After DeleteTopic, surviving replicas may still finish them. Its
-// partitions need neither replicas nor directories.
-func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.DeleteTopic, uploads []image.LastUpload,
-	groups []command.SavedGroup,
+// last uploads that are not done count as unsure. Surviving replicas may still finish them. Its partitions
+// need neither replicas nor directories.
+func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.DeleteTopic, uploads []FoundUpload,
+	groups []command.SavedGroup, lost []kafka.BrokerID,
 ) error {
 	return r.change(func(t *transition) error {
 		topic := &image.Topic{
 			ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
 			ReplicationFactor: max(found.ReplicationFactor, 1),
 		}
-		var withLogs []*image.Partition
+		var uploaders map[int][]kafka.BrokerID
 		if before, known := t.image.Deleted(found.ID); known {
 			topic.FirstEpoch, topic.FormerNames = before.NextEpoch(), formerNames(before, found.Name)
-			if before.DeletedAt == repeatedDeletion && before.Topic.Name == found.Name {
-				topic.FirstEpoch, withLogs = before.Topic.FirstEpoch, before.Topic.Partitions
+			same := before.DeletedAt == repeatedDeletion || before.DeletedAt == deletion.DeletedAt
+			if same && before.Topic.Name == found.Name {
+				uploaders = survivingUploaders(before, uploads, lost)
+			}
+			if len(uploaders) > 0 {
+				topic.FirstEpoch = before.Topic.FirstEpoch // their logs stay valid
 			}
 			groups = append(t.savedGroups(found.ID), groups...)
 			t.purgeDeleted(before, 0)
@@ -35,21 +47,39 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 				return fmt.Errorf("partition %d of the deleted topic %q: %w", i, found.Name, err)
 			}
 			partition := &image.Partition{Leader: kafka.NoBroker, Epoch: max(p.LeaderEpoch, topic.FirstEpoch)}
-			partition.Tier = t.restoredTier(p)
+			if partition.Tier = t.restoredTier(p); p.Tiered && uploaders[i] != nil {
+				tier, upload := partition.Tier, &uploads[i]
+				tier.EndEpoch, tier.EndsInEpochZero = max(upload.EndEpoch, 0), upload.EndEpoch == 0
+				tier.Undo = t.restoredUndo(&command.RestoredPartition{Start: p.Start, Undo: upload.Undo}, math.MaxInt64)
+			}
 			topic.Partitions = append(topic.Partitions, partition)
 			t.setItems(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, nil, p.Items)
 		}
 		t.keepDeleted(topic, deletion, t.image.ElapsedMs)
 		t.changeDeleted(topic.ID, func(i int, p *image.Partition, upload *image.LastUpload) {
-			if upload.Done, upload.Unsure = true, true; i < len(uploads) && uploads[i].Done {
-				*upload = uploads[i]
-			} else if i < len(withLogs) {
-				upload.Done, p.ISR = false, withLogs[i].ISR
+			p.ISR, *upload = uploaders[i], image.LastUpload{Done: uploaders[i] == nil, Unsure: true}
+			if i < len(uploads) && uploads[i].Done {
+				*upload = uploads[i].LastUpload
 			}
 		})
 		t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
 		return nil
 	})
+}
+
+// survivingUploaders returns the brokers that can finish each pending last upload, for the partitions that have any.
+func survivingUploaders(known *image.DeletedTopic, uploads []FoundUpload,
+	lost []kafka.BrokerID,
+) map[int][]kafka.BrokerID {
+	uploaders := map[int][]kafka.BrokerID{}
+	for i := range min(len(known.Uploads), len(uploads)) {
+		for _, id := range known.Topic.Partitions[i].ISR {
+			if !known.Uploads[i].Done && !uploads[i].Done && !slices.Contains(lost, id) {
+				uploaders[i] = append(uploaders[i], id)
+			}
+		}
+	}
+	return uploaders
 }
 
 // repeatedDeletion is the deletion time that DeleteTopic sets. It is earlier than any real one.

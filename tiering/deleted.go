@@ -173,8 +173,13 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 		return err
 	}
 	defer release()
-	if _, err := log.MoveLocalStart(deleted.Topic.Partitions[id.Partition].Tier.End, "topic deleted"); err != nil {
-		return err
+	tier := deleted.Topic.Partitions[id.Partition].Tier
+	last.Diverges = deleted.Uploads[id.Partition].Unsure && log.EndOffset() > tier.End &&
+		log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch())
+	if !last.Diverges { // otherwise the next attempt needs the same batches for its comparison
+		if _, err := log.MoveLocalStart(tier.End, "topic deleted"); err != nil {
+			return err
+		}
 	}
 	if last.Log = log; !uploads {
 		return nil

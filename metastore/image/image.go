@@ -202,6 +202,14 @@ type TierState struct {
 // HasEndEpoch reports whether EndEpoch is known.
 func (t *TierState) HasEndEpoch() bool { return t.EndEpoch > 0 || t.EndsInEpochZero }
 
+// LastEpoch returns EndEpoch, or kafka.NoLeaderEpoch if it is unknown.
+func (t *TierState) LastEpoch() kafka.LeaderEpoch {
+	if !t.HasEndEpoch() {
+		return kafka.NoLeaderEpoch
+	}
+	return t.EndEpoch
+}
+
 // Cleaned is how far the log cleaner has come with what is remote.
 type Cleaned struct {
 	Offset int64 // the first one that no pass has looked at yet

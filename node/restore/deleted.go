@@ -64,17 +64,24 @@ func (r *restoration) restoreOneDeleted(ctx context.Context, b *base.Base, delet
 }
 
 // recoverDeleted applies what the lost nodes did to deleted topics.
-func recoverDeleted(left *metastore.Recovery, found *plan.Continued) error {
+func recoverDeleted(left *metastore.Recovery, found *plan.Continued, lost []kafka.BrokerID) error {
 	for _, id := range found.Dropped {
 		if err := left.DropDeleted(id); err != nil {
 			return err
 		}
 	}
 	for i := range found.Deleted {
-		deletion := &found.Deleted[i].Deletion
-		err := left.SetDeleted(foundTopic(&found.Deleted[i].Topic), command.DeleteTopic{
+		topic, deletion := &found.Deleted[i].Topic, &found.Deleted[i].Deletion
+		uploads := make([]metastore.FoundUpload, min(len(deletion.Uploads), len(topic.Partitions)))
+		for j := range uploads {
+			p := &topic.Partitions[j]
+			uploads[j] = metastore.FoundUpload{
+				LastUpload: deletion.Uploads[j], EndEpoch: p.EndEpoch, Undo: command.Undo(p.LocalUndo),
+			}
+		}
+		err := left.SetDeleted(foundTopic(topic), command.DeleteTopic{
 			Keep: deletion.Kept, DeletedAt: deletion.DeletedAt, MinWaitMs: deletion.WaitMs, MaxWaitMs: deletion.WaitMs,
-		}, deletion.Uploads, deletion.Groups)
+		}, uploads, deletion.Groups, lost)
 		if err != nil {
 			return err
 		}
@@ -91,5 +98,5 @@ func keepUndoable(left *metastore.Recovery, found *plan.Topic) error {
 	}
 	return left.SetDeleted(foundTopic(found), command.DeleteTopic{
 		Keep: deleted.Kept, DeletedAt: deleted.DeletedAt, MinWaitMs: deleted.MaxWaitMs, MaxWaitMs: deleted.MaxWaitMs,
-	}, nil, nil)
+	}, nil, nil, nil)
 }

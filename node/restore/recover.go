@@ -289,7 +289,7 @@ func (r *RecoverReport) takeTopics(left *metastore.Recovery, lost []kafka.Broker
 			}
 		}
 	}
-	return recoverDeleted(left, found)
+	return recoverDeleted(left, found, lost)
 }
 
 // recoverLevel comes before all that is taken from the bucket. At a lower level, hidden records would be visible again.

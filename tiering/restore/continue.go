@@ -48,7 +48,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, los
 		return nil, err
 	}
 	var unknown []checkpoint.Topic
-	result := &Continued{}
+	result, fenced := &Continued{}, fences(img, lost)
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
 		result.Erasures, result.Links, result.NextProducerID = read.Erasures, read.Links, read.Root.NextProducerID
@@ -71,7 +71,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, los
 				result.Dropped = append(result.Dropped, deleted.Topic.ID)
 			}
 		}
-		if result.Deleted, err = deletedSince(ctx, bucket, img, read); err != nil {
+		if result.Deleted, err = deletedSince(ctx, bucket, img, read, fenced); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +79,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, los
 	if err != nil {
 		return nil, err
 	}
-	result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed, fences(img, lost))
+	result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed, fenced)
 	if err == nil && len(unknown) > 0 {
 		result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown, nil)
 	}

@@ -2,13 +2,15 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // DeletedTopic is a deleted topic that stays deleted, and can still be brought back after the restore.
@@ -24,7 +26,7 @@ func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) e
 		source := deleted.Alone(read.Root)
 		one := &planner{
 			bucket: p.bucket, cluster: p.cluster, plan: &Plan{NextProducerID: p.plan.NextProducerID},
-			uploads: deleted.Uploads,
+			uploads: deleted.Uploads, fences: p.fences, resumes: p.resumes,
 			manifests: manifest.New(manifest.Options{
 				Source: source, Bucket: p.bucket, ClusterID: p.cluster, CacheBytes: cacheBytes,
 			}),
@@ -39,23 +41,47 @@ func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) e
 	return nil
 }
 
-// deletedSince plans those deleted topics of a newer checkpoint that the metadata lacks, or has in an earlier state. It
-// leaves out a last upload that is pending in both, because a surviving broker may still finish it.
-func deletedSince(ctx context.Context, bucket objectstore.Bucket, img *image.Image, read *checkpoint.Checkpoint) (
-	[]DeletedTopic, error,
-) {
+// deletedSince plans those deleted topics of a newer checkpoint that the metadata lacks, or has in an earlier state.
+func deletedSince(ctx context.Context, bucket objectstore.Bucket, img *image.Image, read *checkpoint.Checkpoint,
+	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch,
+) ([]DeletedTopic, error) {
 	newer := &checkpoint.Checkpoint{Root: read.Root}
 	for _, deleted := range read.Deleted {
 		_, exists := img.TopicByID(deleted.Topic.ID)
 		known, found := img.Deleted(deleted.Topic.ID)
-		pending := slices.ContainsFunc(deleted.Uploads, func(upload image.LastUpload) bool { return !upload.Done })
-		if !exists && (!found || known.DeletedAt != deleted.DeletedAt || known.Pending() && !pending) {
+		if !exists && (!found || known.DeletedAt != deleted.DeletedAt || uploadedSince(known, &deleted)) {
 			newer.Deleted = append(newer.Deleted, deleted)
 		}
 	}
-	p := &planner{bucket: bucket, cluster: img.ClusterID, plan: &Plan{}}
+	p := &planner{bucket: bucket, cluster: img.ClusterID, plan: &Plan{}, fences: fences, resumes: true}
 	err := p.addDeleted(ctx, newer)
 	return p.plan.Deleted, err
+}
+
+// uploadedSince reports whether a pending last upload has made progress in a checkpoint of the same deletion.
+func uploadedSince(known *image.DeletedTopic, newer *checkpoint.DeletedTopic) bool {
+	for i := range min(len(known.Uploads), len(newer.Topic.Partitions)) {
+		advanced := newer.Topic.Partitions[i].End > known.Topic.Partitions[i].Tier.End
+		if !known.Uploads[i].Done && (advanced || isDone(newer.Uploads, int32(i))) {
+			return true
+		}
+	}
+	return false
+}
+
+// neededTail is lastTail, except for a deleted topic: it gets no log, and its objects may be archived or moved until an
+// undo. Only a last upload that resumes needs the tail, to compare the leader epochs, and it can do without.
+func (p *planner) neededTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
+	*segment.Tail, error,
+) {
+	if p.isDeleted() && (!p.resumes || isDone(p.uploads, tp.Partition)) {
+		return nil, nil
+	}
+	tail, err := p.lastTail(ctx, topic, tp, to)
+	if p.isDeleted() && (errors.Is(err, objectstore.ErrArchived) || isDamage(err)) {
+		return nil, nil
+	}
+	return tail, err
 }
 
 // isDeleted reports whether the planner is that of a deleted topic.

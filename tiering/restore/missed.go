@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// applyDeletions repeats the deletions of topics that cannot continue: a tiered topic has taken the name, or the
-// objects may be gone. Any other topic stays, although the checkpoint shows that it was deleted.
+// applyDeletions repeats the deletions of topics that cannot continue: a tiered topic has taken the name, an undo
+// has changed it, or the objects may be gone. Any other topic stays, although the checkpoint shows its deletion.
 func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) error {
-	listed, owners := map[kafka.TopicID]bool{}, map[string]kafka.TopicID{}
+	listed, owners, names := map[kafka.TopicID]bool{}, map[string]kafka.TopicID{}, map[kafka.TopicID]string{}
 	canonical := strings.NewReplacer(".", "_").Replace // names that differ only in these characters collide
 	for i := range read.Deleted {
 		listed[read.Deleted[i].Topic.ID] = true
@@ -22,12 +22,14 @@ func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) e
 	for i := range read.Topics {
 		topic := &read.Topics[i]
 		if listed[topic.ID] = true; topic.Tiered() {
-			owners[canonical(topic.Name)] = topic.ID
+			owners[canonical(topic.Name)], names[topic.ID] = topic.ID, topic.Name
 		}
 	}
 	for topic := range left.Image().Topics() {
 		owner, named := owners[canonical(topic.Name)]
-		replaced, dropped := named && owner != topic.ID, !listed[topic.ID] && topic.HasRemoteSegments()
+		name, tiered := names[topic.ID]
+		replaced := named && owner != topic.ID || tiered && name != topic.Name
+		dropped := !listed[topic.ID] && tieredOrErased(topic, read.Erasures)
 		if topic.Attached() || kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
 			continue
 		}
@@ -40,15 +42,31 @@ func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) e
 	return nil
 }
 
+// tieredOrErased reports whether the lost nodes may have uploaded or erased records of a topic.
+func tieredOrErased(topic *image.Topic, erasures []*image.Erasure) bool {
+	return slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil }) ||
+		slices.ContainsFunc(erasures, func(e *image.Erasure) bool { return e.TopicID == topic.ID })
+}
+
 // fences returns the leader epochs of the partitions that have a surviving replica with all committed records. An
 // uncommitted upload of an earlier epoch adds nothing to that replica, and after an unclean election it contradicts it.
 func fences(img *image.Image, lost []kafka.BrokerID) map[kafka.TopicIDPartition]kafka.LeaderEpoch {
 	epochs := map[kafka.TopicIDPartition]kafka.LeaderEpoch{}
+	survives := func(id kafka.BrokerID) bool { return !slices.Contains(lost, id) }
+	add := func(topic *image.Topic, i int) {
+		if p := topic.Partitions[i]; slices.ContainsFunc(p.ISR, survives) || slices.ContainsFunc(p.Eligible, survives) {
+			epochs[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] = p.Epoch
+		}
+	}
 	for topic := range img.Topics() {
-		for i, p := range topic.Partitions {
-			survives := func(id kafka.BrokerID) bool { return p.CountsOn(id) && !slices.Contains(lost, id) }
-			if slices.ContainsFunc(p.Replicas, survives) {
-				epochs[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] = p.Epoch
+		for i := range topic.Partitions {
+			add(topic, i)
+		}
+	}
+	for deleted := range img.DeletedTopics() {
+		for i, upload := range deleted.Uploads {
+			if !upload.Done && !upload.Unsure {
+				add(deleted.Topic, i)
 			}
 		}
 	}

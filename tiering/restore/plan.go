@@ -239,6 +239,7 @@ type planner struct {
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
 	uploads   []image.LastUpload // of the one topic that is planned, if that is deleted
+	resumes   bool               // surviving brokers may finish pending last uploads
 	// fences has, for some partitions, the lowest leader epoch whose uploads continue the log.
 	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch
 }
@@ -300,7 +301,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 		if err := p.cut(ctx, tp, to, forward.Start); err != nil {
 			return err
 		}
-	} else if last, err = p.lastTail(ctx, topic, tp, to); err != nil {
+	} else if last, err = p.neededTail(ctx, topic, tp, to); err != nil {
 		return err
 	}
 	to.Undo, to.LocalUndo = from.Undo.Within(to.Start, to.End), from.Undo.Within(to.Start, math.MaxInt64)
@@ -398,9 +399,6 @@ func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item c
 func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {
-	if p.isDeleted() { // it gets no log, and its objects may be archived or moved until an undo
-		return nil, nil
-	}
 	for _, item := range slices.Backward(to.Items) {
 		entries, err := p.entries(ctx, tp, item)
 		if manifest.IsCorrupt(err) {

@@ -21,6 +21,7 @@ type Last struct {
 	Partition Partition // with the leader epoch that the deletion gives this broker
 	Log       *storage.Log
 	Unsure    bool // the log may lack acknowledged records
+	Diverges  bool // the log does not continue the remote segments, so nothing of it is uploaded
 }
 
 // Commits returns which of the open transactions in a deleted partition are committed. open has their epochs by
@@ -51,7 +52,7 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 		stable = 0
 	}
 	var jobs []Job
-	if log.EndOffset() > from && !breakage.NoLastUpload {
+	if log.EndOffset() > from && !last.Diverges && !breakage.NoLastUpload {
 		var err error
 		if jobs, commit.Aborted, err = t.planLast(ctx, last, partition, from); err != nil {
 			return err
