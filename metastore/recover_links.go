@@ -4,6 +4,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
 )
 
 // RaiseProducerIDs continues at the next producer id of a newer checkpoint. The lost part of the metadata log may have
@@ -45,6 +46,19 @@ func (r *Recovery) PauseLinks(links []*image.Link, topics map[kafka.TopicID]*ima
 			}
 			t.setTopic(&next)
 		}
+		for deleted := range t.image.DeletedTopics() {
+			if newer := topics[deleted.Topic.ID].Recovered(); newer != nil {
+				t.setDeletedLink(*deleted, newer)
+			}
+		}
 		return nil
 	})
+}
+
+// setDeletedLink replaces the link state that an undo gives a deleted topic.
+func (t *transition) setDeletedLink(deleted image.DeletedTopic, link *image.TopicLink) {
+	topic := *deleted.Topic
+	topic.Link, deleted.Topic = link, &topic
+	t.batch.Set(state.SpaceMetadata, topicKey(keyTopic, topic.ID), encodeTopic(&topic))
+	t.storeDeleted(&deleted, t.image.ElapsedMs)
 }

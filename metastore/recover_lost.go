@@ -41,11 +41,11 @@ func (r *Recovery) Lose(lost []kafka.BrokerID) (moved []MovedPartition, err erro
 }
 
 // AddTopic restores a topic of which the log does not know, on the brokers that are left. Its partitions need neither
-// replicas nor directories.
-func (r *Recovery) AddTopic(topic command.RestoredTopic) ([]MovedPartition, error) {
+// replicas nor directories. It is called before Lose.
+func (r *Recovery) AddTopic(topic command.RestoredTopic, lost []kafka.BrokerID) ([]MovedPartition, error) {
 	var placed []MovedPartition
 	err := r.change(func(t *transition) error {
-		left := withDirectories(t.image)
+		left := placementBrokers(t.image, lost)
 		if len(left) == 0 {
 			return fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
 		}
@@ -62,6 +62,16 @@ func (r *Recovery) AddTopic(topic command.RestoredTopic) ([]MovedPartition, erro
 		return t.restoreTopic(&topic)
 	})
 	return placed, err
+}
+
+// placementBrokers returns the brokers for partitions that only the bucket has. If all are lost, the partitions wait
+// for their replacements, as in Lose.
+func placementBrokers(img *image.Image, lost []kafka.BrokerID) []*image.Broker {
+	left := slices.DeleteFunc(withDirectories(img), func(b *image.Broker) bool { return slices.Contains(lost, b.ID) })
+	if len(left) == 0 {
+		return withDirectories(img)
+	}
+	return left
 }
 
 func withDirectories(img *image.Image) []*image.Broker {

@@ -3,7 +3,6 @@ package metastore
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -18,10 +17,7 @@ func (r *Recovery) UpdateTopic(found command.RestoredTopic, lost []kafka.BrokerI
 	if !known {
 		return nil, fmt.Errorf("topic %s: %w", found.ID, kafka.UnknownTopicID)
 	}
-	left := slices.DeleteFunc(withDirectories(r.image), func(b *image.Broker) bool { return slices.Contains(lost, b.ID) })
-	if len(left) == 0 { // as in Lose, the partitions wait for replacements of the lost brokers
-		left = withDirectories(r.image)
-	}
+	left := placementBrokers(r.image, lost)
 	create := command.CreatePartitions{TopicID: topic.ID, Existing: int32(len(topic.Partitions))}
 	for i := len(topic.Partitions); i < len(found.Partitions); i++ {
 		if len(left) == 0 {

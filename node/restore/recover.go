@@ -165,17 +165,22 @@ func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, ad
 		}
 		r.Behind = append(r.Behind, behind)
 	}
-	moved, err := left.Lose(lost)
+	var restored []metastore.MovedPartition
+	var err error
 	for i := 0; i < len(added) && err == nil; i++ {
 		if _, taken := left.Image().Topic(added[i].Name); taken { // it was deleted, and there was another of that name
 			err = keepUndoable(left, &added[i])
 			continue
 		}
 		var placed []metastore.MovedPartition
-		placed, err = left.AddTopic(foundTopic(&added[i]))
-		moved = append(moved, placed...)
+		placed, err = left.AddTopic(foundTopic(&added[i]), lost)
+		restored = append(restored, placed...)
 	}
-	r.addMoved(moved)
+	if err != nil {
+		return err
+	}
+	moved, err := left.Lose(lost)
+	r.addMoved(append(moved, restored...))
 	return err
 }
 

@@ -29,11 +29,11 @@ func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) e
 		owner, named := owners[canonical(topic.Name)]
 		name, tiered := names[topic.ID]
 		replaced := named && owner != topic.ID || tiered && name != topic.Name
-		dropped := !listed[topic.ID] && tieredOrErased(topic, read.Erasures)
-		if topic.Attached() || kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
+		dropped := !listed[topic.ID] && !topic.Attached() && tieredOrErased(topic, read.Erasures)
+		if kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
 			continue
 		}
-		if err := left.DeleteTopic(topic.ID, listed[topic.ID]); err != nil {
+		if err := left.DeleteTopic(topic.ID, listed[topic.ID] && !topic.Attached()); err != nil {
 			return err
 		}
 		c.Warnings = append(c.Warnings,

@@ -1,0 +1,69 @@
+package readreplica
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/attach"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// asOnlyVoter returns the settings that make a node the only voter.
+func asOnlyVoter(id string) []string {
+	return []string{
+		"process.roles=broker,controller", "controller.quorum.voters=" + id + "@r" + id + ":9093",
+		"listeners=PLAINTEXT://r" + id + ":9092,CONTROLLER://r" + id + ":9093",
+	}
+}
+
+// voterAndBroker starts the only voter 1 and the broker 2, which share a bucket of their own.
+func (w *world) voterAndBroker() (voter, broker *host) {
+	bucket := objectstore.NewMemory()
+	member := func(id string) *host {
+		return w.newHost("r"+id, bucket, "node.id="+id, "controller.quorum.voters=1@r1:9093", "process.roles=broker",
+			"controller.listener.names=CONTROLLER", "firn.object.store=s3://own",
+			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT")
+	}
+	voter, broker = member("1"), member("2")
+	voter.Settings = append(voter.Settings, asOnlyVoter("1")...)
+	return voter.start(), broker.start()
+}
+
+func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
+	for _, name := range []string{"a_b", "a.b"} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(w *world) {
+				w.source.create("a_b", 1)
+				w.source.Write("a_b", 0, "attached")
+				settle()
+				voter, survivor := w.voterAndBroker()
+				status, err := voter.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+				w.Must(err)
+				settle()
+				w.Equal("attached topics", survivor.Topics(), "[a_b]")
+				survivor.Stop()
+				w.Must(voter.attachments().Detach(w.Ctx(), status.Cluster))
+				settle()
+				voter.Create(name, 1, "firn.remote.roll.ms=1000", "remote.storage.enable=true")
+				voter.Write(name, 0, "own")
+				settle()
+				created, _ := voter.Image().Topic(name)
+				w.Equal("the new topic has remote segments", created.HasRemoteSegments(), true)
+				voter.Crash(machine.LoseNothing)
+
+				survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
+				config, dependencies := survivor.Setup()
+				options := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}
+				report, err := firn.Recover(w.Ctx(), config, dependencies, options)
+				w.Must(err)
+				survivor.start()
+				settle()
+				if _, found := survivor.Image().TopicByID(created.ID); !found {
+					w.Errorf("the tiered topic %s is missing, and the warnings are %q", name, report.Warnings)
+				}
+			})
+		})
+	}
+}
