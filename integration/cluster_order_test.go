@@ -18,7 +18,7 @@ import (
 func (c *cluster) sendSequence(broker int, producer int64, sequence int32, want error) {
 	c.t.Helper()
 	builder := record.NewBuilder(record.BuilderOptions{LeaderEpoch: -1, ProducerID: producer, BaseSequence: sequence})
-	builder.Append(time.Now().UnixMilli(), nil, fmt.Appendf(nil, "%d:%d", producer, sequence))
+	builder.Append(time.Now().UnixMilli(), []byte("key"), fmt.Appendf(nil, "%d:%d", producer, sequence))
 	request := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: "t", TopicID: c.topicT().ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: builder.Build()}},
 	}}}

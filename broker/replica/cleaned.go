@@ -132,3 +132,11 @@ func (p *Partition) CleanedElsewhere() int64 {
 	}
 	return min(elsewhere, p.seen())
 }
+
+// ExpectsReplicas reports whether the partition gets other replicas as the cluster's brokers join, such as after a
+// quorum recovery. A single node expects none, whatever its topics ask for.
+func (p *Partition) ExpectsReplicas() bool {
+	img := p.manager.newest()
+	topic, _ := img.HeadingByID(p.id.ID)
+	return topic.ReplicationFactor > 1 && (len(img.Voters) > 1 || len(img.Brokers) > 1)
+}

@@ -34,7 +34,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 		CleanedElsewhere: l.partition.CleanedElsewhere(), Settings: cleanedBy(l.partition.Config()),
 		Held: l.partition.Config().Hold, Deferred: l.deferred,
 	}
-	state.Replicated = state.CleanedElsewhere != math.MaxInt64
+	state.Replicated = state.CleanedElsewhere != math.MaxInt64 || l.partition.ExpectsReplicas()
 	segments := l.Segments()
 	if l.tiered {
 		state.CleanedElsewhere = min(state.CleanedElsewhere, l.remoteCleaned.Offset)
