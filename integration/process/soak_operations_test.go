@@ -94,7 +94,11 @@ func (s *soak) removeAndUndo(round int) error {
 	err := s.until("delete "+[]string{"records", "the topic"}[round%2], func(ctx context.Context) error {
 		if round%2 == 0 {
 			deleted, err := s.admin.DeleteRecords(ctx, kadm.Offsets{undoneTopic: {0: {Topic: undoneTopic, At: -1}}})
-			return errors.Join(err, deleted.Error())
+			if err = errors.Join(err, deleted.Error()); err != nil {
+				// A node that was cut off may have forwarded the last deletion after its retry was undone.
+				return errors.Join(err, s.undo(round))
+			}
+			return nil
 		}
 		return s.deleteTopic(ctx, undoneTopic)
 	})
