@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 45m
   modules-download-mode: readonly
 
 formatters:
