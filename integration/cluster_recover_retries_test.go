@@ -18,6 +18,8 @@ func TestARetryIsRecognisedAfterAQuorumRecoveryAndCompaction(t *testing.T) {
 		c.createOn([]int{4, 2, 3}, "t", compacted(map[string]string{
 			"min.insync.replicas": "1", "segment.ms": "10000", "remote.storage.enable": "false",
 		}))
+		c.within(time.Minute, "node 4 knows the topic", func() bool { return c.topicT() != nil })
+		c.awaitReplicas("t", 0, 4, 2, 3)
 		for sequence := range int32(3) {
 			c.sendSequence(4, 7, sequence, nil)
 		}
@@ -29,6 +31,10 @@ func TestARetryIsRecognisedAfterAQuorumRecoveryAndCompaction(t *testing.T) {
 		c.sleep(20 * time.Second)
 		c.sendSequence(4, 8, 0, nil) // rolls the segment
 		c.sleep(20 * time.Second)
+		expectEqual(c.t, "replicas during compaction", len(c.topicT().Partitions[0].Replicas), 1)
+		if first := c.everything("t", 0)[0].Offset; first < 2 {
+			c.t.Fatalf("the first record has offset %d, want the offsets 0 and 1 to be compacted", first)
+		}
 		c.begin(2, 3)
 		c.awaitISR("t", 2, 3, 4)
 		c.moveReplicas("t", 0, 2, 3)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -58,8 +59,21 @@ func TestMissedLastUploadKeepsTheLinkOfADeletedCopy(t *testing.T) {
 				w.target.Post(view.PathUndoTopic+"/a", `{"accept_loss":true}`)
 				time.Sleep(5 * time.Second)
 				if topic, _ = w.target.Image().Topic("a"); topic.Link == nil {
-					w.Errorf("the copy has no link, and a write returns %v", w.Send(w.target.Client(), "a", 0, "own"))
+					w.Fatalf("the copy has no link, and a write returns %v", w.Send(w.target.Client(), "a", 0, "own"))
 				}
+				w.Equal("source topic id", topic.Link.SourceID, deleted.Topic.Link.SourceID)
+				w.awaitStates("a=paused")
+				for partition := range int32(3) {
+					w.source.Write("a", partition, "y")
+				}
+				time.Sleep(10 * time.Second)
+				want := "0:x" // only node 1 has finished its last upload
+				if progress {
+					want = "0:x 0:x 0:x"
+				}
+				w.Equal("records while paused", w.target.Read("a"), want)
+				w.Must(w.resumeLink(link.Change{}))
+				w.awaitCopied("a")
 			})
 		})
 	}

@@ -37,12 +37,13 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 			run(t, func(w *world) {
 				w.source.create("a_b", 1)
 				w.source.Write("a_b", 0, "attached")
+				w.orders("a")
 				settle()
 				voter, survivor := w.voterAndBroker()
 				status, err := voter.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 				w.Must(err)
 				settle()
-				w.Equal("attached topics", survivor.Topics(), "[a_b]")
+				w.Equal("attached topics", survivor.Topics(), "[a_b orders]")
 				survivor.Stop()
 				w.Must(voter.attachments().Detach(w.Ctx(), status.Cluster))
 				settle()
@@ -61,8 +62,15 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 				survivor.start()
 				settle()
 				if _, found := survivor.Image().TopicByID(created.ID); !found {
-					w.Errorf("the tiered topic %s is missing, and the warnings are %q", name, report.Warnings)
+					w.Fatalf("the tiered topic %s is missing, and the warnings are %q", name, report.Warnings)
 				}
+				survivor.Write(name, 0, "later")
+				w.source.Write("a_b", 0, "more")
+				w.upload("b")
+				w.Equal("topics", survivor.Topics(), []string{name, "orders"})
+				w.Equal("records of the tiered topic", survivor.Read(name), "0:own 1:later")
+				w.Equal("records of the attached topic", survivor.Read("orders"), "0:a 1:b")
+				w.Equal("records in the source's bucket", w.replica().Read("a_b"), "0:attached 1:more")
 			})
 		})
 	}
