@@ -110,9 +110,9 @@ func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*ima
 	}
 	for _, i := range changed {
 		t.setPartition(next, i)
-	}
-	if wanted := topic.WantedReplicas(); next.WantedReplicas() < wanted { // it gets others as brokers join
-		next.ReplicationFactor = int16(wanted)
+		if wanted := len(topic.Partitions[i].Target()); len(next.Partitions[i].Target()) < wanted {
+			next.ReplicationFactor = max(next.ReplicationFactor, int16(wanted)) // it gets others as brokers join
+		}
 	}
 	t.setTopic(next)
 	return moved
