@@ -17,7 +17,8 @@ func (r *Recovery) RaiseProducerIDs(next int64) error {
 }
 
 // PauseLinks pauses all links. The lost part of the metadata log may have promoted a topic, and its link would then
-// drop the records that were written since. links and topics are those of a newer checkpoint, if there is one.
+// drop the records that were written since. links and topics are those of a newer checkpoint, if there is one. A nil
+// value in topics removes the topic from its link.
 func (r *Recovery) PauseLinks(links []*image.Link, topics map[kafka.TopicID]*image.TopicLink) error {
 	return r.change(func(t *transition) error {
 		t.index = max(t.index, t.image.Index) // the revision of what follows
@@ -31,10 +32,13 @@ func (r *Recovery) PauseLinks(links []*image.Link, topics map[kafka.TopicID]*ima
 		}
 		for topic := range t.image.Topics() {
 			next := *topic
-			if newer := topics[topic.ID]; newer != nil {
+			if newer, listed := topics[topic.ID]; listed {
 				next.Link = newer
 			}
 			if next.Link = next.Link.Recovered(); next.Link == nil {
+				if topic.Link != nil {
+					t.setTopic(&next)
+				}
 				continue
 			}
 			next.Link.Revision = t.index

@@ -75,3 +75,47 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 		})
 	}
 }
+
+// The restored topic has the name and the id of the attached one.
+func TestMissedDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		member := func(id string) *host {
+			h := w.newSource("r"+id, w.bucket)
+			h.Settings = append(h.Settings, "node.id="+id, "controller.quorum.voters=1@r1:9093", "process.roles=broker",
+				"controller.listener.names=CONTROLLER",
+				"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT")
+			return h
+		}
+		voter, survivor, old := member("1"), member("2"), w.source.Image().ClusterID
+		voter.Settings = append(voter.Settings, asOnlyVoter("1")...)
+		_, err := voter.start().attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Must(err)
+		survivor.start()
+		settle()
+		w.Equal("attached topics", survivor.Topics(), "[orders]")
+		survivor.Stop()
+		w.source.Stop()
+		w.Must(voter.attachments().Detach(w.Ctx(), old.Hex()), voter.restoreTopic(old, "orders"))
+		voter.start().Write("orders", 0, "b")
+		settle()
+		w.Equal("remote end offset", voter.partition().Tier.End, 2)
+		voter.Crash(machine.LoseNothing)
+
+		survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
+		config, dependencies := survivor.Setup()
+		_, err = firn.Recover(w.Ctx(), config, dependencies, firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}})
+		w.Must(err)
+		survivor.start()
+		settle()
+		w.Equal("topics", survivor.Topics(), "[orders]")
+		topic, _ := survivor.Image().Heading("orders")
+		w.Equal("attached", topic.Attached(), false)
+		survivor.Write("orders", 0, "c")
+		settle()
+		survivor.Stop()
+		survivor.start()
+		settle()
+		w.Equal("records", survivor.Read("orders"), "0:a 1:b 2:c")
+	})
+}

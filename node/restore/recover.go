@@ -143,7 +143,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		err = report.lose(left, options.Lost, found.Added)
 	}
 	if err == nil {
-		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links.Links, found.Links.ByTopic()),
+		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links, found.LinkStates),
 			left.RaiseProducerIDs(found.NextProducerID), left.SetBrokerConfigs(found.BrokerConfigs))
 	}
 	if err != nil || !options.Execute {

@@ -22,7 +22,8 @@ type Continued struct {
 	// The fields below are those of a checkpoint that is newer than the metadata.
 	FeatureLevel   int16
 	Erasures       []*image.Erasure
-	Links          checkpoint.Links
+	Links          []*image.Link
+	LinkStates     map[kafka.TopicID]*image.TopicLink // nil for a topic without a link
 	NextProducerID int64
 	BrokerConfigs  map[string]map[string]string // by broker id, and "" for the cluster; nil without such a checkpoint
 	// Warnings describe the changes that the operator may not expect.
@@ -51,7 +52,8 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, los
 	result, fenced := &Continued{}, fences(img, lost)
 	newer := map[kafka.TopicID]*checkpoint.Topic{}
 	if err == nil && read.Root.Index > img.Index {
-		result.Erasures, result.Links, result.NextProducerID = read.Erasures, read.Links, read.Root.NextProducerID
+		result.Erasures, result.NextProducerID = read.Erasures, read.Root.NextProducerID
+		result.Links, result.LinkStates = read.Links.Links, linkStates(read)
 		result.FeatureLevel, result.BrokerConfigs = read.Root.FeatureLevel, newerBrokerConfigs(img, &read.Root)
 		if err := result.applyDeletions(left, read); err != nil {
 			return nil, err

@@ -29,8 +29,9 @@ func (c *Continued) applyDeletions(left Survivor, read *checkpoint.Checkpoint) e
 		owner, named := owners[canonical(topic.Name)]
 		name, tiered := names[topic.ID]
 		replaced := named && owner != topic.ID || tiered && name != topic.Name
+		restored := listed[topic.ID] && topic.Attached() // checkpoints list only the cluster's own topics
 		dropped := !listed[topic.ID] && !topic.Attached() && tieredOrErased(topic, read.Erasures)
-		if kafka.IsInternalTopic(topic.Name) || !replaced && !dropped {
+		if kafka.IsInternalTopic(topic.Name) || !replaced && !restored && !dropped {
 			continue
 		}
 		if err := left.DeleteTopic(topic.ID, listed[topic.ID] && !topic.Attached()); err != nil {
