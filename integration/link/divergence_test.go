@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -209,5 +210,28 @@ func TestRecordsCopiedAfterAnUndoneDeletionSurviveARestart(t *testing.T) {
 		w.promote()
 		w.target.NewEpoch()
 		w.Equal("records", w.target.Read("t"), "0:a 1:b")
+	})
+}
+
+// The source no longer knows that its new leader epoch began at offset 1, but its first batch does.
+func TestAFirstBatchOfTheSourceThatOverlapsTheCopyIsADivergence(t *testing.T) {
+	run(t, func(w *world) {
+		w.copyWords("a")
+		lose := w.checkpointSource()
+		w.source.Write("t", 0, "b c")
+		w.awaitCopied("t")
+		w.whileAway(func() {
+			lose()
+			producer := w.source.Client(kgo.ManualFlushing(), kgo.DefaultProduceTopic("t"))
+			for _, word := range []string{"x", "y", "z"} {
+				producer.Produce(w.Ctx(), kgo.StringRecord(word), nil)
+			}
+			time.Sleep(time.Second)
+			w.Must(producer.Flush(w.Ctx()), w.source.deleteBelow(2))
+		})
+		w.awaitCopyStop(image.StopDiverged, "other records at offset 1")
+		w.Must(w.resumeLink(link.Change{CopyAnew: true}, "t"))
+		time.Sleep(time.Minute)
+		w.awaitWords("2:y 3:z")
 	})
 }

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -132,7 +133,21 @@ func (s *stream) take(response replica.Fetched) error {
 	s.noteSource(response)
 	size, err := s.append(records, response.HighWatermark)
 	s.noteCopied(size)
+	if errors.Is(err, kafka.CorruptMessage) {
+		err = cmp.Or(s.checkOverlap(records), err)
+	}
 	return errors.Join(err, corrupt)
+}
+
+// checkOverlap explains rejected records by a divergence inside the batch that has the source's log start offset. The
+// source's leader epochs do not show it, because they begin at that offset.
+func (s *stream) checkOverlap(records []byte) error {
+	end := s.Local.EndOffset()
+	if first, _, err := record.Next(records); err == nil && end <= s.from && first.BaseOffset() < end &&
+		first.NextOffset() > s.from && first.VerifyCRC() == nil {
+		return s.errOtherLog("the source has other records at offset %d", first.BaseOffset())
+	}
+	return nil
 }
 
 // checkHole treats missing offsets at the start of the source's log as a gap if a transaction is open before them. A
