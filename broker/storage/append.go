@@ -139,6 +139,11 @@ func (l *Log) usable() error {
 	if l.closed {
 		return fmt.Errorf("append to %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
+	return l.checkRecalled()
+}
+
+// checkRecalled rejects appends until the producer state has been read from the bucket. It does not need mu.
+func (l *Log) checkRecalled() error {
 	if l.forgetful.Load() {
 		return fmt.Errorf("append to %s: waiting for the producer state before offset %d from the object store: %w",
 			l.topicPartition, l.endOffset.Load(), kafka.NotEnoughReplicas) // which every client retries
