@@ -88,15 +88,3 @@ func recoverDeleted(left *metastore.Recovery, found *plan.Continued, lost []kafk
 	}
 	return nil
 }
-
-// keepUndoable updates a deleted topic that the lost nodes had brought back under a name that is in use. It stays
-// deleted, with all that the bucket has of it.
-func keepUndoable(left *metastore.Recovery, found *plan.Topic) error {
-	deleted, known := left.Image().Deleted(found.ID)
-	if !known {
-		return nil
-	}
-	return left.SetDeleted(foundTopic(found), command.DeleteTopic{
-		Keep: deleted.Kept, DeletedAt: deleted.DeletedAt, MinWaitMs: deleted.MaxWaitMs, MaxWaitMs: deleted.MaxWaitMs,
-	}, nil, nil, nil)
-}

@@ -40,9 +40,6 @@ func (r *restoration) restoreErasures(ctx context.Context, b *base.Base) error {
 // recoverErasures takes over the erasures that the lost nodes had started or continued.
 func recoverErasures(left *metastore.Recovery, found *plan.Continued) error {
 	for _, e := range found.Erasures {
-		if found.Abandons(left.Image(), e.TopicID) {
-			continue
-		}
 		if err := left.SetErasure(*e); err != nil {
 			return fmt.Errorf("recover erasure %s: %w", e.ID.Hex(), err)
 		}

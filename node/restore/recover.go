@@ -166,18 +166,12 @@ func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, ad
 		r.Behind = append(r.Behind, behind)
 	}
 	var restored []metastore.MovedPartition
-	var err error
-	for i := 0; i < len(added) && err == nil; i++ {
-		if _, taken := left.Image().Topic(added[i].Name); taken { // it was deleted, and there was another of that name
-			err = keepUndoable(left, &added[i])
-			continue
+	for i := range added {
+		placed, err := left.AddTopic(foundTopic(&added[i]), lost)
+		if err != nil {
+			return err
 		}
-		var placed []metastore.MovedPartition
-		placed, err = left.AddTopic(foundTopic(&added[i]), lost)
 		restored = append(restored, placed...)
-	}
-	if err != nil {
-		return err
 	}
 	moved, err := left.Lose(lost)
 	r.addMoved(append(moved, restored...))
