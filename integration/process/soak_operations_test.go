@@ -32,6 +32,7 @@ func (s *soak) startOperations() {
 	s.operations = []*operation{
 		{name: "reassignment", do: s.reassign}, {name: "undo", do: s.removeAndUndo}, {name: "erasure", do: s.erase},
 		{name: "schema", do: s.registerSchema}, {name: "ACL", do: s.grantAndRevoke}, {name: "topic", do: s.useTopic},
+		{name: "quota", do: s.changeQuota},
 	}
 	s.t.Cleanup(s.operating.Wait)
 	for i, o := range s.operations {
@@ -253,4 +254,29 @@ func (s *soak) useTopic(round int) error {
 		return err
 	}
 	return s.until("delete a topic", func(ctx context.Context) error { return s.deleteTopic(ctx, topic) })
+}
+
+// quotaChanges are made in each round, so that Raft truncates its log in the first third of an hour's run, and then
+// about every five rounds.
+const quotaChanges = 1500
+
+// changeQuota writes metadata commands that leave the size of the metadata as it is.
+func (s *soak) changeQuota(round int) error {
+	for change := range quotaChanges {
+		entry := kadm.AlterClientQuotaEntry{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("guest")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: float64(mebibyte + round*quotaChanges + change)}},
+		}
+		err := s.until("change a quota", func(ctx context.Context) error {
+			altered, err := s.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
+			if err != nil {
+				return err
+			}
+			return altered[0].Err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -61,8 +61,7 @@ func soakResources() (all []resource) {
 		}
 	}
 	return append(all,
-		// Raft cuts its log after some 18,000 commands, and Pebble reclaims the space later.
-		resource{name: "node 1 metadata directory MiB", limit: 64, measure: onDisk("metadata")},
+		resource{name: "node 1 metadata directory MiB", share: 0.1, fixed: 2, measure: onDisk("metadata")},
 		resource{name: "node 1 log directory MiB", share: 0.25, fixed: 2, measure: onDisk("log")},
 		// They grow for three hours, until they have 256 erasures and six older checkpoints are kept.
 		resource{name: "checkpoints KiB", share: 0.25, fixed: 64,
