@@ -127,6 +127,12 @@ func (s *stream) take(response replica.Fetched) error {
 	if err := s.checkHole(records, response.LogStartOffset); err != nil {
 		return err
 	}
+	// An empty local log would restart at such a batch instead of rejecting it, although the bucket has those offsets.
+	if local := s.Local.LocalLogStartOffset(); local == s.Local.EndOffset() && s.Local.LogStartOffset() < local {
+		if err := s.checkOverlap(records); err != nil {
+			return err
+		}
+	}
 	if breakage.LinkDropsAborts {
 		records = withoutAborts(records)
 	}
@@ -139,7 +145,7 @@ func (s *stream) take(response replica.Fetched) error {
 	return errors.Join(err, corrupt)
 }
 
-// checkOverlap explains rejected records by a divergence inside the batch that has the source's log start offset. The
+// checkOverlap detects a divergence inside the batch that has the source's log start offset. The
 // source's leader epochs do not show it, because they begin at that offset.
 func (s *stream) checkOverlap(records []byte) error {
 	end := s.Local.EndOffset()
