@@ -56,7 +56,10 @@ func (r *Recovery) AddTopic(topic command.RestoredTopic, lost []kafka.BrokerID) 
 				Topic: topic.Name, Partition: int32(i), Broker: p.Replicas[0], Tiered: p.Tiered,
 			})
 		}
-		if deleted, found := t.image.Deleted(topic.ID); found {
+		switch deleted, found := t.image.Deleted(topic.ID); {
+		case found && deleted.Topic.Attached(): // the lost nodes had detached it, and restored it from the source
+			t.purgeDeleted(deleted, 0)
+		case found:
 			return t.restoreUndone(&topic, deleted)
 		}
 		return t.restoreTopic(&topic)
