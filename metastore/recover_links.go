@@ -41,6 +41,7 @@ func (r *Recovery) PauseLinks(links []*image.Link, topics map[kafka.TopicID]*ima
 				}
 				continue
 			}
+			t.noteDeleted(&next, false) // the checkpoint's link lists a returning copy as deleted
 			next.Link.Revision = t.index
 			next.Partitions = append([]*image.Partition(nil), topic.Partitions...)
 			for i := range min(len(next.Partitions), len(next.Link.Cuts)) {
