@@ -44,6 +44,31 @@ func (r *Recovery) UpdateTopic(found command.RestoredTopic, lost []kafka.BrokerI
 	})
 }
 
+// RaiseEpochs gives the partitions of a known topic the leader epochs that they have in the bucket, where those are
+// higher. The jump in Commit is not enough: a promotion that only the lost nodes had may have added as much.
+func (r *Recovery) RaiseEpochs(found command.RestoredTopic) error {
+	return r.change(func(t *transition) error {
+		topic, known := t.image.TopicByID(found.ID)
+		if !known {
+			return fmt.Errorf("topic %s: %w", found.ID, kafka.UnknownTopicID)
+		}
+		var raised []int
+		next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
+			for i := range min(len(partitions), len(found.Partitions)) {
+				if epoch := found.Partitions[i].LeaderEpoch; epoch > partitions[i].Epoch {
+					image.Change(partitions, i).Epoch, raised = epoch, append(raised, i)
+				}
+			}
+			return partitions
+		})
+		for _, i := range raised {
+			t.setPartition(next, i)
+		}
+		t.image = t.image.WithTopic(next)
+		return nil
+	})
+}
+
 // placeInTurn spreads single replicas over brokers, and over the directories of each.
 func placeInTurn(brokers []*image.Broker, turn int) command.NewPartition {
 	broker := brokers[turn%len(brokers)]

@@ -277,7 +277,11 @@ func (r *RecoverReport) takeTopics(left *metastore.Recovery, lost []kafka.Broker
 	topics := found.Known
 	r.Warnings = found.Warnings
 	for i := range topics {
-		placed, err := left.UpdateTopic(foundTopic(&topics[i]), lost)
+		topic := foundTopic(&topics[i])
+		placed, err := left.UpdateTopic(topic, lost)
+		if err == nil {
+			err = left.RaiseEpochs(topic)
+		}
 		if err != nil {
 			return err
 		}

@@ -109,8 +109,8 @@ func describeKnown(left manifest.Source, newer map[kafka.TopicID]*checkpoint.Top
 	return listed, nil
 }
 
-// takeNewer takes the settings, the added partitions and the tiered partitions of a newer description. They belong
-// together: outdated settings could remove the records that the newer ones kept.
+// takeNewer takes the settings, leader epochs, added partitions and tiered partitions of a newer description. They
+// belong together: outdated settings could remove the records that the newer ones kept.
 func takeNewer(topic, newer *checkpoint.Topic) {
 	topic.Configs = newerConfigs(topic.Configs, newer.Configs)
 	for i := range newer.Partitions {
@@ -118,6 +118,8 @@ func takeNewer(topic, newer *checkpoint.Topic) {
 			topic.Partitions = append(topic.Partitions, newer.Partitions[i])
 		} else if newer.Partitions[i].Tiered {
 			topic.Partitions[i] = newer.Partitions[i]
+		} else {
+			topic.Partitions[i].LeaderEpoch = max(topic.Partitions[i].LeaderEpoch, newer.Partitions[i].LeaderEpoch)
 		}
 	}
 }
