@@ -55,3 +55,17 @@ func TestAnUncleanElectionWhileTieredStorageIsDisabledKeepsTheRecordsOfTheFormer
 		})
 	}
 }
+
+// The elected replica discards its log, which ends below the remote end, so only the bucket has the records.
+func TestEnablingTieredStorageAgainKeepsTheRecordsAfterAnUncleanElectionWithALostDisk(t *testing.T) {
+	besideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *cluster) {
+		sent := c.disableTierWithALaggingReplica()
+		c.wipe(1)
+		c.electTheLaggingReplica()
+		c.configure(2, "t", "remote.storage.enable=true")
+		c.begin(1)
+		c.sleep(time.Hour)
+		expectEqual(t, "log start offset", c.offsetAt("t", 0, earliest), 0)
+		expectSame(t, c.read("t", 0, 0), sent)
+	})
+}

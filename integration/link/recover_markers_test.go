@@ -88,3 +88,13 @@ func TestACopyWithAnAbortMarkerStaysStoppedAfterElectionsAtTheSource(t *testing.
 		}
 	})
 }
+
+// In the marker's own leader epoch, the comparison with the source does not notice the marker.
+func TestCopyAnewRemovesAnAbortMarkerThatTheLinkDoesNotNotice(t *testing.T) {
+	withThreeNodes(t, func(w *world) {
+		w.missAbortMarker(true, 1)
+		w.Must(w.resumeLink(link.Change{CopyAnew: true}, "a"))
+		time.Sleep(time.Minute)
+		w.Equal("committed records", w.target.Read("a", readCommitted), "0:x 1:y 3:z")
+	})
+}
