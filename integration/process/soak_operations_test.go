@@ -256,8 +256,8 @@ func (s *soak) useTopic(round int) error {
 	return s.until("delete a topic", func(ctx context.Context) error { return s.deleteTopic(ctx, topic) })
 }
 
-// quotaChanges are made in each round, so that Raft truncates its log in the first third of an hour's run, and then
-// about every five rounds.
+// quotaChanges are made in each round, so that the metadata is flushed to its tables about every five rounds, and Raft
+// takes snapshots and truncates its log within an hour.
 const quotaChanges = 1500
 
 // changeQuota writes metadata commands that leave the size of the metadata as it is.

@@ -61,7 +61,13 @@ func soakResources() (all []resource) {
 		}
 	}
 	return append(all,
-		resource{name: "node 1 metadata directory MiB", share: 0.1, fixed: 2, measure: onDisk("metadata")},
+		// Most of it is write-ahead logs. Both databases recycle five of up to 4 MiB, which take hours to fill.
+		resource{name: "node 1 metadata directory MiB", limit: 64, measure: onDisk("metadata")},
+		resource{name: "node 1 metadata tables KiB", share: 0.25, fixed: 64, measure: func(s *soak) float64 {
+			tables, err := filepath.Glob(filepath.Join(s.cluster.Nodes[survivor].Dir, "metadata", "state", "*.sst"))
+			orFail(s.t, err)
+			return s.filesIn(tables...).bytes / kibibyte
+		}},
 		resource{name: "node 1 log directory MiB", share: 0.25, fixed: 2, measure: onDisk("log")},
 		// They grow for three hours, until they have 256 erasures and six older checkpoints are kept.
 		resource{name: "checkpoints KiB", share: 0.25, fixed: 64,
