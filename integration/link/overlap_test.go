@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -23,12 +21,8 @@ func (w *world) overlapUploadedRecords(keep bool, kept, lost string) {
 	w.Equal("local log start offset", local["t"][0].Offset, 2)
 	w.whileAway(func() {
 		lose()
-		producer := w.source.Client(kgo.ManualFlushing(), kgo.DefaultProduceTopic("t"))
-		for _, word := range []string{"x", "y", "z"} {
-			producer.Produce(w.Ctx(), kgo.StringRecord(word), nil)
-		}
-		time.Sleep(time.Second)
-		w.Must(producer.Flush(w.Ctx()), w.source.deleteBelow(2))
+		w.source.writeOneBatch("x y z")
+		w.Must(w.source.deleteBelow(2))
 	})
 	time.Sleep(30 * time.Minute)
 }

@@ -183,6 +183,8 @@ func (s *stream) checkWitness(theirs record.Batch) error {
 		return s.diverged(likeness == same) // with another epoch, the next comparison truncates further
 	case likeness == different:
 		return s.errOtherLog("the source has other records at offset %d", s.common-1)
+	case theirs.BaseOffset() < s.common && theirs.NextOffset() > s.common: // it can be neither appended nor skipped
+		return s.errOtherLog("the copy ends at offset %d, inside a batch of the source", s.common)
 	}
 	return nil
 }
