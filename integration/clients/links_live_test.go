@@ -5,6 +5,7 @@ package clients
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"path/filepath"
@@ -49,13 +50,7 @@ func TestLongLinkMovesALiveKafkaWhileBothSidesAreKilled(t *testing.T) {
 	for round := range *linkRounds {
 		m.link("status", "--wait").Output(t)
 		killNode(round)
-		m.restartKafka()
-		for _, a := range processors { // the one in Python sometimes hangs after Kafka was killed
-			if a.client == "librdkafka" {
-				a.session.Kill()
-				a.start(m.source.Kafka)
-			}
-		}
+		m.restartKafkaUnder(processors)
 		m.awaitProgress(all)
 		cluster.KillAndRestart()
 	}
@@ -136,6 +131,22 @@ func startRestartableMigration(t *testing.T) *migration {
 func (m *migration) restartKafka() {
 	m.broker.Kill()
 	m.startKafka()
+}
+
+// restartKafkaUnder kills the processors first, usually with open transactions. If Kafka 4.4 is killed while they run,
+// it sometimes keeps responding to their groups with UNSTABLE_OFFSET_COMMIT.
+func (m *migration) restartKafkaUnder(processors []*application) {
+	for _, a := range processors {
+		a.session.Kill()
+	}
+	m.await("Kafka has written all markers", func() error {
+		ending, err := m.source.admin.ListTransactions(m.Context(), nil, []string{"PrepareCommit", "PrepareAbort"})
+		return errors.Join(err, differs(len(ending), 0))
+	})
+	m.restartKafka()
+	for _, a := range processors {
+		a.start(m.source.Kafka)
+	}
 }
 
 // application is a program that runs until its input ends:
