@@ -125,7 +125,7 @@ func (s *fetchSession) changed(entry *sessionEntry, result *replica.FetchResult)
 		entry.cleaned != result.Cleaned || result.Referral != replica.NoReferral
 	entry.highWatermark, entry.logStartOffset = result.HighWatermark, result.LogStartOffset
 	entry.cleaned = result.Cleaned
-	if result.Err != nil {
+	if result.Err != nil || result.Diverging != nil { // the client ignores the high watermark of such a response
 		entry.highWatermark = untold
 	}
 	return changed
