@@ -29,6 +29,8 @@ const (
 	Level7 = 7
 	// Level8 has the formats and RPCs of cluster links.
 	Level8 = 8
+	// Level9 has the formats and RPCs of the fixes that SafetyFixes lists for it.
+	Level9 = 9
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
