@@ -42,7 +42,7 @@ func (c *cluster) raiseLevel(level int16) {
 }
 
 func TestAClusterRunsAtEachLevel(t *testing.T) {
-	for _, level := range []int16{command.Level1, command.Level2, command.Level3, command.Level8} {
+	for _, level := range []int16{command.Level1, command.Level2, command.Level3, command.Level8, newestLevel} {
 		inCluster(t, 1, 3, nil, func(c *cluster) {
 			c.beginAt(level, 1, 2, 3)
 			c.create(1, "events")
@@ -74,11 +74,11 @@ func TestANewClusterStartsAtTheHighestLevelThatItsVotersKnow(t *testing.T) {
 		prepare func(c *cluster)
 		want    int16
 	}{
-		"one node":            {1, func(*cluster) {}, 8},
-		"three nodes":         {3, func(*cluster) {}, 8},
+		"one node":            {1, func(*cluster) {}, newestLevel},
+		"three nodes":         {3, func(*cluster) {}, newestLevel},
 		"an older voter":      {3, func(c *cluster) { c.member(3).features = levelOneRelease() }, 1},
 		"an older founder":    {3, func(c *cluster) { c.member(1).features = levelOneRelease() }, 1},
-		"a newer founder":     {3, func(c *cluster) { c.member(1).features = nextRelease() }, 8},
+		"a newer founder":     {3, func(c *cluster) { c.member(1).features = nextRelease() }, newestLevel},
 		"set on one voter":    {3, func(c *cluster) { c.member(2).settings = []string{"firn.initial.version=1"} }, 1},
 		"one node at level 0": {1, func(c *cluster) { c.settings = []string{"firn.initial.version=0"} }, 0},
 		"three at level 0":    {3, func(c *cluster) { c.settings = []string{"firn.initial.version=0"} }, 1},
@@ -103,7 +103,7 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 		c.begin(1)
 		c.member(2).features = levelOneRelease()
 		c.start(2)
-		c.waits(2, 30*time.Second, "uses level 8 of firn.version", "supports 0 to 1")
+		c.waits(2, 30*time.Second, fmt.Sprintf("uses level %d of firn.version", newestLevel), "supports 0 to 1")
 	})
 	for _, initial := range []int16{0, 1} {
 		inCluster(t, 1, 1, nil, func(c *cluster) {
@@ -111,11 +111,11 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 			c.member(2).features = levelOneRelease()
 			c.begin(2)
 			c.expectLevel(1)
-			c.updateLevel(1, 8, featureUpgrade, "broker 2 supports levels 0 to 1")
+			c.updateLevel(1, newestLevel, featureUpgrade, "broker 2 supports levels 0 to 1")
 			c.members[2].features = nil
 			c.restart(2)
 			c.expectLevel(1)
-			c.raiseLevel(8)
+			c.raiseLevel(newestLevel)
 		})
 	}
 }
@@ -124,7 +124,7 @@ func TestAnOlderNodeJoinsOnlyAtItsLevel(t *testing.T) {
 func TestASingleNodeAtTheNewestLevelGrowsWithoutARestart(t *testing.T) {
 	inCluster(t, 1, 1, []string{"default.replication.factor=2"}, func(c *cluster) {
 		c.begin(1)
-		c.expectLevel(8)
+		c.expectLevel(newestLevel)
 		if _, err := c.admin().CreateTopic(c.context(), 1, -1, nil, "two"); !errors.Is(err, kerr.InvalidReplicationFactor) {
 			t.Errorf("two replicas on a single node: %v", err)
 		}
@@ -142,7 +142,7 @@ func TestASingleNodeAtTheNewestLevelGrowsWithoutARestart(t *testing.T) {
 		c.crash(loseNothing, 2)
 		c.awaitISR("t", 1)
 		expectSame(t, c.read("t", 0, 0), sent)
-		c.expectLevel(8)
+		c.expectLevel(newestLevel)
 	})
 }
 
@@ -172,7 +172,7 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 		expect := func(words string) {
 			t.Helper()
 			said := c.expectHealth(1, "feature_level")
-			want := []string{words, "upgrade --feature firn.version=8"}
+			want := []string{words, fmt.Sprint("upgrade --feature firn.version=", newestLevel)}
 			for _, fix := range command.SafetyFixes() {
 				if fix.Level > c.level(1) {
 					want = append(want, fix.Risk)
@@ -193,10 +193,10 @@ func TestHealthNamesEachSafetyFixThatWaitsForALevel(t *testing.T) {
 		c.members[3].features = nil
 		c.restart(3)
 		c.sleep(5 * time.Second)
-		expect("all its brokers support level 8")
+		expect(fmt.Sprint("all its brokers support level ", newestLevel))
 		c.raiseLevel(command.Level2)
 		expect("at feature level 2")
-		c.raiseLevel(command.Level8)
+		c.raiseLevel(newestLevel)
 		c.expectHealth(1)
 	})
 }

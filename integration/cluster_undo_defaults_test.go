@@ -40,7 +40,7 @@ func TestASingleNodeHasNoUndoUntilItsLevelIsRaised(t *testing.T) {
 		}
 		c.expectHealth(4, "feature_level")
 
-		c.raiseLevel(command.Level8)
+		c.raiseLevel(newestLevel)
 		c.expectHealth(4)
 		sent := fill()
 		c.deleteTopic("t")

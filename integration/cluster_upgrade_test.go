@@ -3,18 +3,23 @@
 package integration
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
 
+// The highest feature levels of this release and of the next.
+const newestLevel, nextLevel = registration.NewestLevel, registration.NewestLevel + 1
+
 // nextRelease knows a level more than this one.
-func nextRelease() []command.FeatureRange { return []command.FeatureRange{{Name: featureName, Max: 9}} }
+func nextRelease() []command.FeatureRange { return registration.FeaturesUpTo(nextLevel) }
 
 // The types of an update of a feature.
 const (
@@ -57,20 +62,20 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 			}
 		}
 		replace(nextRelease(), 1, 2)
-		c.updateLevel(1, 9, featureUpgrade, "supports levels 0 to 8")
+		c.updateLevel(1, nextLevel, featureUpgrade, fmt.Sprint("supports levels 0 to ", newestLevel))
 		replace(nextRelease(), 3)
-		if level := c.level(1); level != 8 {
+		if level := c.level(1); level != newestLevel {
 			t.Fatalf("level %d, and nobody has raised it", level)
 		}
 		replace(nil, 3, 1, 2)
 		replace(nextRelease(), 1, 2, 3)
 
-		c.updateLevel(2, 9, featureUpgrade)
+		c.updateLevel(2, nextLevel, featureUpgrade)
 		c.updateLevel(2, 1, featureDowngrade, "would become unreadable")
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
-		c.refuses(3, "uses level 9 of firn.version", "supports 0 to 8")
+		c.refuses(3, fmt.Sprintf("uses level %d of firn.version", nextLevel), fmt.Sprint("supports 0 to ", newestLevel))
 		c.members[3].features = nextRelease()
 		load.during("t", func() { c.begin(3) })
 		stop()
@@ -88,20 +93,20 @@ func TestTheLevelWaitsForNodesThatAreControllersOnly(t *testing.T) {
 		for id := 1; id <= 4; id++ {
 			c.member(id).features = nextRelease()
 		}
-		c.beginAt(command.Level8, 1, 2, 3, 4)
+		c.beginAt(newestLevel, 1, 2, 3, 4)
 		behind := c.controllerOf(4)%3 + 1
 		c.stop(behind)
 		c.sleep(10 * time.Second)
-		c.updateLevel(4, 9, featureUpgrade, "has not recently reported")
+		c.updateLevel(4, nextLevel, featureUpgrade, "has not recently reported")
 		c.members[behind].features = nil
 		c.begin(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 9, featureUpgrade, "does not support it")
+		c.updateLevel(4, nextLevel, featureUpgrade, "does not support it")
 		c.members[behind].features = nextRelease()
 		c.restart(behind)
 		c.sleep(2 * time.Second)
-		c.updateLevel(4, 9, featureUpgrade)
-		if level := c.level(4); level != 9 {
+		c.updateLevel(4, nextLevel, featureUpgrade)
+		if level := c.level(4); level != nextLevel {
 			t.Errorf("level %d", level)
 		}
 	})

@@ -22,7 +22,7 @@ import (
 )
 
 // newestLevel is the highest feature level of this tree.
-const newestLevel = 8
+const newestLevel = 9
 
 // Each old topic has one partition with oldSegments segments, too few for a merge. The last one stays local.
 const oldSegments, oldSegmentRecords = 6, 10
