@@ -184,7 +184,7 @@ func (d *Directory) name() string { return "file://" + strings.TrimSuffix(d.dir,
 // failure maps what a file system answers to what a store answers. Whatever is not the caller's or the operator's fault
 // (a full or failing disk, too many open files) may be over later.
 func (d *Directory) failure(operation Operation, key string, cause error) error {
-	if errors.Is(cause, fs.ErrNotExist) {
+	if isAbsent(cause) {
 		cause = cmp.Or(d.checkRoot(), cause)
 	}
 	kind := ErrUnavailable
@@ -195,8 +195,7 @@ func (d *Directory) failure(operation Operation, key string, cause error) error 
 		kind = ErrChecksum
 	case errors.Is(cause, errFolder):
 		kind = ErrInvalidKey
-	case (operation == OpGet || operation == OpStat) &&
-		(errors.Is(cause, fs.ErrNotExist) || errors.Is(cause, syscall.ENOTDIR)):
+	case (operation == OpGet || operation == OpStat) && isAbsent(cause):
 		kind, cause = ErrNotFound, nil
 	case errors.Is(cause, fs.ErrPermission):
 		kind = ErrDenied

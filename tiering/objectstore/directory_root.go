@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"syscall"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -26,16 +27,21 @@ func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 // Objects written there would be hidden when the volume returns.
 func (d *Directory) checkRoot() error {
 	scratch := path.Join(d.dir, scratchFolder)
-	if _, err := d.fs.Stat(scratch); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.fs.Stat(scratch); !isAbsent(err) {
 		return nil // the operation itself reports other failures
 	}
 	names, err := d.fs.List(d.dir)
 	readOnly := d.writers == nil
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0 && !readOnly {
+	if isAbsent(err) || err == nil && len(names) == 0 && !readOnly {
 		return fmt.Errorf("the directory %s is missing or empty: mount or restore it; if its objects are permanently lost, "+
 			"create %s and restart the node", d.dir, scratch)
 	}
 	return nil
+}
+
+// isAbsent reports whether a path does not exist, also because a file has replaced one of its directories.
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
 // ensureOpen prepares for writes a Directory whose root was missing at the start.

@@ -3,6 +3,8 @@ package objectstore_test
 import (
 	"errors"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -37,4 +39,21 @@ func TestADirectoryWhoseRootDisappearsIsUnavailable(t *testing.T) {
 		t.Fatal(err)
 	}
 	putText(t, bucket, "c/d", "after")
+}
+
+func TestADirectoryWhoseRootIsReplacedByAFileIsUnavailable(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "bucket")
+	bucket, err := objectstore.NewDirectory(vfs.OS(), root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	putText(t, bucket, "a/b", "before")
+	if err := errors.Join(bucket.Close(), os.RemoveAll(root), os.WriteFile(root, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	_, statErr := bucket.Stat(t.Context(), "a/b")
+	listErr := bucket.List(t.Context(), "a/", "", func(objectstore.ObjectInfo) error { return nil })
+	if !errors.Is(statErr, objectstore.ErrUnavailable) || !errors.Is(listErr, objectstore.ErrUnavailable) {
+		t.Errorf("stat: %v; list: %v", statErr, listErr)
+	}
 }

@@ -7,7 +7,8 @@ import (
 
 // What an *Error can be asked for with errors.Is.
 var (
-	// ErrNotFound: the object (or the bucket) does not exist.
+	// ErrNotFound: the store itself says that the object does not exist. A missing bucket, a missing root directory and
+	// a proxy's 404 are other errors.
 	ErrNotFound = errors.New("not found")
 	// ErrUnavailable: the store could not do it now (overload, network, its own failure); the same request may succeed
 	// later. What a failed write did is unknown.

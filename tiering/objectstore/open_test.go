@@ -152,7 +152,8 @@ func TestAProbeUsesAllItIsGoingToUseAndLeavesNothing(t *testing.T) {
 				methods = append(methods, request[:strings.LastIndexByte(request, '/')+1])
 			}
 			want := "GET / PUT / PUT /a/folder/probe/ POST /a/folder/probe/ PUT /a/folder/probe/ POST /a/folder/probe/ " +
-				"GET /a/folder/probe/ GET / PUT /a/folder/probe/ POST / HEAD /a/folder/probe/ HEAD /a/folder/probe/ GET / GET /"
+				"GET /a/folder/probe/ GET / PUT /a/folder/probe/ POST / HEAD /a/folder/probe/ GET /a/folder/probe/ " +
+				"HEAD /a/folder/probe/ GET /a/folder/probe/ GET / GET /"
 			if got := strings.Join(methods, " "); got != want {
 				t.Errorf("asked\n%s, not\n%s", got, want)
 			}

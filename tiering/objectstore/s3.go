@@ -159,6 +159,12 @@ func (s *S3) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 		head, err = s.sdk.headObject(ctx, key, sse)
 		return err
 	})
+	if err != nil && s.sdk.answer(err).isPlainNotFound() {
+		// A response to HEAD has no body, so only a GET tells a missing object from a missing bucket or route.
+		if _, getErr := s.Get(ctx, key, 0, make([]byte, 1)); getErr != nil {
+			return ObjectInfo{}, getErr
+		}
+	}
 	if err != nil {
 		return ObjectInfo{}, s.failure(ctx, OpStat, key, err)
 	}
@@ -260,7 +266,7 @@ func (s *S3) deleteBatch(ctx context.Context, keys []string) error {
 
 func (s *S3) deleteSome(ctx context.Context, keys []string) error {
 	if len(keys) == 1 {
-		if err := s.sdk.deleteObject(ctx, keys[0]); err != nil && !s.isMissingKey(err) {
+		if err := s.sdk.deleteObject(ctx, keys[0]); err != nil && !s.isAlreadyGone(err) {
 			return s.failure(ctx, OpDelete, keys[0], err)
 		}
 		return nil

@@ -14,18 +14,17 @@ import (
 
 // The error codes of the protocol that are treated in a way of their own.
 const (
-	codeNoSuchKey    = "NoSuchKey"
-	codeNoSuchBucket = "NoSuchBucket"
-	codeNoSuchUpload = "NoSuchUpload"
-	codeBadRegion    = "AuthorizationHeaderMalformed"
-	codeRedirect     = "PermanentRedirect"
+	codeNoSuchKey     = "NoSuchKey"
+	codeNoSuchBucket  = "NoSuchBucket"
+	codeNoSuchUpload  = "NoSuchUpload"
+	codeNoSuchVersion = "NoSuchVersion"
+	codeBadRegion     = "AuthorizationHeaderMalformed"
+	codeRedirect      = "PermanentRedirect"
 )
 
 // kindOfCode is the kind of the errors that their code tells more about than their status.
 func kindOfCode(code string) error {
 	switch code {
-	case codeNoSuchKey, "NotFound":
-		return ErrNotFound
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AccountProblem", "AllAccessDisabled",
 		"XAdminUserNotFound": // versitygw's answer, with status 404, to an access key that it does not know
 		return ErrDenied
@@ -52,6 +51,10 @@ func kindOfCode(code string) error {
 // errUploadGone: somebody (a lifecycle rule) has aborted a multipart upload under way. There is no use in sending its
 // parts again, but in beginning another one.
 var errUploadGone = errors.New("the multipart upload no longer exists")
+
+// errPlainNotFound explains a 404 response without an S3 error code.
+var errPlainNotFound = errors.New("the response has no S3 error code: check the endpoint and any proxy in front of " +
+	"the store")
 
 // isExpired tells whether fresh credentials may help.
 func isExpired(code string) bool {
@@ -94,6 +97,9 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 		if result.Kind == ErrArchived {
 			result.Err = errRestoreObject
 		}
+		if said.isPlainNotFound() {
+			result.Err = errPlainNotFound
+		}
 		s.explainEncryption(result, said)
 		s.explainRegion(result, said)
 	default:
@@ -108,12 +114,15 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 }
 
 func kindOf(operation Operation, status int, code string) error {
-	if kind := kindOfCode(code); kind != nil && !(kind == ErrNotFound && operation == OpCreateBucket) {
+	if kind := kindOfCode(code); kind != nil {
 		return kind
 	}
 	switch {
-	case status == http.StatusNotFound && code != codeNoSuchBucket && operation != OpCreateBucket && operation != OpList:
+	case code == codeNoSuchKey && (operation == OpGet || operation == OpStat):
 		return ErrNotFound
+	case status == http.StatusNotFound && code == "" && operation != OpCreateBucket && operation != OpList:
+		// A proxy that has lost its route. For a listing it is not retried, so that a wrong endpoint fails the probe.
+		return ErrUnavailable
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
 		return ErrDenied
 	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusConflict:
@@ -157,9 +166,10 @@ func statusText(status int, code string) string {
 // statusName is what a status is called, as if it were a code: BadGateway.
 func statusName(status int) string { return strings.ReplaceAll(http.StatusText(status), " ", "") }
 
-func (s *S3) isMissingKey(err error) bool {
-	said := s.sdk.answer(err)
-	return said.status == http.StatusNotFound && said.code != codeNoSuchBucket
+// isAlreadyGone reports whether the store itself says that the target of a deletion does not exist.
+func (s *S3) isAlreadyGone(err error) bool {
+	code := s.sdk.answer(err).code
+	return code == codeNoSuchKey || code == codeNoSuchVersion || code == codeNoSuchUpload
 }
 
 var expectedRegion = regexp.MustCompile(`expecting ['"]([a-z0-9-]+)['"]`)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net/http"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -181,7 +180,7 @@ func (u *upload) abort(ctx context.Context) {
 }
 
 func (s *S3) abortUpload(ctx context.Context, key, id string) error {
-	if err := s.sdk.abortUpload(ctx, key, id); err != nil && s.statusOf(err) != http.StatusNotFound {
+	if err := s.sdk.abortUpload(ctx, key, id); err != nil && !s.isAlreadyGone(err) {
 		return s.failure(ctx, OpAbortUploads, key, err)
 	}
 	return nil

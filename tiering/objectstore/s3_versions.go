@@ -52,7 +52,7 @@ func (s *S3) DeleteVersion(ctx context.Context, version Version) error {
 		return needs("s3:AbortMultipartUpload", s.abortUpload(ctx, version.Key, version.ID))
 	}
 	err := s.sdk.deleteVersion(ctx, version.Key, version.ID)
-	if err == nil || s.isMissingKey(err) {
+	if err == nil || s.isAlreadyGone(err) {
 		return nil
 	}
 	// Stores have no common code for a lock.

@@ -3,6 +3,7 @@ package objectstore
 import (
 	"context"
 	"io"
+	"net/http"
 	"time"
 )
 
@@ -47,6 +48,9 @@ type storeAnswer struct {
 }
 
 func (a storeAnswer) given() bool { return a.status != 0 || a.code != "" }
+
+// isPlainNotFound reports a 404 without a code, which says nothing about the object: any HTTP server may have sent it.
+func (a storeAnswer) isPlainNotFound() bool { return a.status == http.StatusNotFound && a.code == "" }
 
 // payload describes the body of a put.
 type payload struct {

@@ -44,7 +44,8 @@ func newMinio(cfg S3Config, credentials *credentialCache) (*minioSDK, error) {
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: miniocredentials.New(&minioProvider{credentials: credentials}), Secure: endpoint.Scheme == "https",
-		Transport: renewing{cfg.Transport, credentials}, Region: cfg.Region, BucketLookup: lookup, MaxRetries: 1,
+		Transport: renewing{exactCodes{cfg.Transport}, credentials}, Region: cfg.Region, BucketLookup: lookup,
+		MaxRetries: 1,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the object store's endpoint %s: %w", cfg.Endpoint, err)
