@@ -38,6 +38,7 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		"RecoverOptions": firn.RecoverOptions{}, "RecoverReport": firn.RecoverReport{}, "VoterState": firn.VoterState{},
 		"MovedPartition": firn.MovedPartition{}, "BehindPartition": firn.BehindPartition{},
 		"FoundHistory": firn.FoundHistory{}, "Quorum": firn.Quorum{}, "Roles": firn.Roles{}, "Voter": firn.Voter{},
+		"MetadataLog": firn.MetadataLog{},
 	} {
 		released.GoFields(name, reflect.TypeOf(value), api)
 	}

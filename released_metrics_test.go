@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/released"
 	"github.com/firnlog/firn/internal/vfs"
@@ -21,9 +22,16 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // Dashboards and alerts of users ask for them.
 func TestReleasedMetricsStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := firn.Defaults().In("data")
-		cfg.Listeners = []firn.Listener{{Name: "PLAINTEXT", Address: "broker:9092"}}
-		cfg.HTTPListener = "broker:9644"
+		// TLS, SASL and the schema registry have metrics only on a node with such a listener.
+		key := certtest.Write(t.TempDir(), "key", certtest.NewCA("ca").Issue("broker", "broker").PEM())
+		cfg, err := firn.LoadConfig(firn.Sources{DataDir: "data", Set: []string{
+			"listeners=PLAINTEXT://broker:9092,SASL_SSL://broker:9094", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			"ssl.keystore.type=PEM", "ssl.keystore.location=" + key, "firn.http.listener=broker:9644",
+			"firn.registry.listener=broker:8081",
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
 		registry := prometheus.NewRegistry()
 		n, err := firn.Start(t.Context(), cfg, firn.Dependencies{
 			Registry: registry, FS: vfs.NewMem(), PebbleFS: pebblevfs.NewMem(), Network: network.NewMemory().Host("broker"),

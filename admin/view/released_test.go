@@ -2,6 +2,7 @@ package view
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/firnlog/firn/internal/released"
@@ -31,10 +32,20 @@ func screenDocuments() []any {
 	}
 }
 
+// featureDocuments are those of undo, packing, erasure, tables, schemas, read replicas and links.
+func featureDocuments() []any {
+	return []any{
+		Undo{}, UndoTopic{}, UndoneTopic{}, UndoRecords{}, UndoneRecords{}, UndoDrop{}, Dropped{}, Packing{},
+		PackEstimate{}, PinStatus{}, Erasures{}, Erasure{}, ErasureEstimate{}, TopicTable{}, Subjects{}, Subject{},
+		NewAttachment{}, Attachments{}, Attachment{}, LinkOptions{}, Links{}, Link{}, LinkChange{}, LinkPromotion{},
+		LinkCheck{}, LinkUsers{}, LinkUserResults{},
+	}
+}
+
 // Scripts read these documents.
 func TestFieldsOfReleasedDocumentsStay(t *testing.T) {
 	fields := documents()
-	for _, document := range append(screenDocuments(), Done{}) {
+	for _, document := range slices.Concat(screenDocuments(), featureDocuments(), []any{Done{}}) {
 		kind := reflect.TypeOf(document)
 		released.JSONFields(kind.Name()+" ", kind, fields)
 	}

@@ -42,16 +42,19 @@ func TestEveryKindHasARow(t *testing.T) {
 
 func TestReleasedKindsKeepTheirLetterTransportAndEncoding(t *testing.T) {
 	for _, want := range []struct {
+		since     string
 		transport Transport
 		encoding  Encoding
 		letters   string
 	}{
-		{ToController, Binary, "RBITQFCMG"}, {ToBroker | ToController, JSON, "VH"},
-		{ToBroker, JSON, "KLB"}, {ToBroker, Binary, "k"}, {ToBroker, Gob, "ahcdefg"},
+		{"49a8531e", ToController, Binary, "RBITQFCMG"}, {"49a8531e", ToBroker | ToController, JSON, "VH"},
+		{"49a8531e", ToBroker, JSON, "KLB"}, {"49a8531e", ToBroker, Binary, "k"}, {"49a8531e", ToBroker, Gob, "ahcdefg"},
+		{"1f846b96", ToController, Binary, "S"}, {"1f846b96", ToController, JSON, "AN"},
+		{"1f846b96", ToBroker, JSON, "UPXr"}, {"1f846b96", ToBroker, Binary, "x"}, {"1f846b96", ToBroker, Gob, "noOEqjw"},
 	} {
 		var letters []byte
 		for _, spec := range Table() {
-			if spec.Since == "49a8531e" && spec.Transport == want.transport && spec.Encoding == want.encoding {
+			if spec.Since == want.since && spec.Transport == want.transport && spec.Encoding == want.encoding {
 				letters = append(letters, spec.Kind)
 			}
 		}
