@@ -134,16 +134,13 @@ const maxPlans = 3
 // last is what counts, and from here on it writes no further checkpoint.
 func (r *restoration) claim(ctx context.Context) error {
 	bucket, now := r.bucket, time.Now()
-	var err error
-	if r.options.TakeOver.IsZero() {
+	owns, err := plan.Succession{Into: r.cluster, TakeOver: r.options.TakeOver}.Check(ctx, bucket, r.plan)
+	switch {
+	case err != nil || owns:
+	case r.options.TakeOver.IsZero():
 		err = checkpoint.Take(ctx, bucket, r.plan.Cluster, r.cluster, now)
-	} else {
+	default:
 		err = checkpoint.Replace(ctx, bucket, r.plan.Cluster, r.options.TakeOver, r.cluster, now)
-	}
-	var taken *checkpoint.TakenError
-	if errors.As(err, &taken) {
-		return fmt.Errorf("%w: restore that cluster instead, or, if it never started, use --take-over %s", err,
-			taken.Successor.Hex())
 	}
 	if err != nil {
 		return err

@@ -29,12 +29,14 @@ type RestoreOptions struct {
 	Topics []string
 	// DryRun only tells what would come back.
 	DryRun bool
-	// TakeOver is a cluster that has taken over Cluster and never came to life: it is put in its place.
+	// TakeOver is a cluster that has taken over Cluster and has uploaded no segment: it is replaced.
 	TakeOver kafka.UUID
 	// RewindGroups moves committed offsets back to what they were at RewindTo or, if that is zero, at the time up to
 	// which every partition is complete. Groups then process again the records whose results may be lost.
 	RewindGroups bool
 	RewindTo     time.Time
+	// AllowDamaged restores although segments are missing or corrupt. The report lists them.
+	AllowDamaged bool
 }
 
 // ParseClusterID reads the id of a cluster, in hexadecimal as in the bucket's keys, or as Kafka prints it.
@@ -61,6 +63,9 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		return nil, err
 	}
 	if err := r.makePlan(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.checkSuccession(ctx); err != nil {
 		return nil, err
 	}
 	if !options.DryRun {
@@ -163,6 +168,25 @@ func (r *restoration) makePlan(ctx context.Context) (err error) {
 		Bucket: r.bucket, Cluster: r.options.Cluster, Topics: r.options.Topics,
 		RewindGroups: r.options.RewindGroups, RewindTo: r.options.RewindTo,
 	})
+	if err != nil || r.options.DryRun || r.options.AllowDamaged {
+		return err
+	}
+	return checkDamage(r.plan)
+}
+
+// checkSuccession rejects a restore into new directories before it writes to them, so that the command which the error
+// names can use the same ones. claim checks again. A dry run may look at any cluster, unless it names a successor.
+func (r *restoration) checkSuccession(ctx context.Context) (err error) {
+	if r.existing || r.options.DryRun && r.options.TakeOver.IsZero() {
+		return nil
+	}
+	succession := plan.Succession{TakeOver: r.options.TakeOver}
+	if r.unfinished != nil {
+		if succession.Into, err = checkpoint.ParseClusterID(r.unfinished.Successor); err != nil {
+			return fmt.Errorf("an earlier restore was interrupted: %w", err)
+		}
+	}
+	_, err = succession.Check(ctx, r.bucket, r.plan)
 	return err
 }
 

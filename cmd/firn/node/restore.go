@@ -29,6 +29,7 @@ type restoreFlags struct {
 	dryRun   bool
 	takeOver string
 	rewind   string
+	damaged  bool
 }
 
 // RestoreCommand is `firn restore`.
@@ -58,7 +59,9 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false,
 		"show the topics and offsets that would be restored, without changing anything")
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
-		"replace an earlier restore, with cluster `ID`, that was never started")
+		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
+	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
+		"restore although segments are missing or corrupt, without their records")
 	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",
 		"restore committed offsets as of `TIME`: RFC 3339, or complete for the time up to which every partition is complete")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*restoreResult, error) {
@@ -68,12 +71,30 @@ func RestoreCommand() *cobra.Command {
 		}
 		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelWarn)
 		report, err := firn.Restore(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
-		return (*restoreResult)(report), err
+		result := (*restoreResult)(report)
+		if err == nil && !flags.damaged {
+			err = result.damage()
+		}
+		return result, err
 	})
 }
 
+// damage returns the error for exit status 3 if the report lists a missing or corrupt object.
+func (r *restoreResult) damage() error {
+	count := len(r.Damaged)
+	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
+		for _, p := range topic.Partitions {
+			count += len(p.Damaged)
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	return cli.Partial(fmt.Errorf("skipped %s in the bucket: see the report", cli.Counted(count, "unreadable object")))
+}
+
 func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOptions, error) {
-	options := firn.RestoreOptions{Topics: f.topics, DryRun: f.dryRun}
+	options := firn.RestoreOptions{Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged}
 	for _, flag := range []struct {
 		name, value string
 		to          *kafka.UUID

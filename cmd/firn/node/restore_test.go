@@ -79,3 +79,15 @@ func TestRewoundGroupsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreThatSkipsUnreadableObjectsIsPartial(t *testing.T) {
+	damaged := []firn.RestoredTopic{{Partitions: []firn.RestoredPartition{{Damaged: []string{"y is corrupt"}}}}}
+	for _, result := range []restoreResult{{Damaged: []string{"x"}}, {Topics: damaged}, {DeletedTopics: damaged}} {
+		if err := result.damage(); err == nil || !strings.Contains(err.Error(), "1 unreadable object") {
+			t.Errorf("%+v: %v", result, err)
+		}
+	}
+	if err := new(restoreResult).damage(); err != nil {
+		t.Errorf("nothing is damaged: %v", err)
+	}
+}

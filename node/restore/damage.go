@@ -1,0 +1,28 @@
+package restore
+
+import (
+	"fmt"
+
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// checkDamage rejects a plan that lacks records because objects are missing or corrupt. They can be repaired only
+// before the restored cluster reuses their offsets.
+func checkDamage(planned *plan.Plan) error {
+	count, first := 0, ""
+	for i := range planned.Topics {
+		topic := &planned.Topics[i]
+		for j := range topic.Partitions {
+			damaged := topic.Partitions[j].Damaged
+			if count += len(damaged); first == "" && len(damaged) > 0 {
+				first = fmt.Sprintf("%s-%d: %s", topic.Name, j, damaged[0])
+			}
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	return fmt.Errorf("objects in the bucket are missing or corrupt (%d, the first in %s): `firn restore --dry-run` "+
+		"lists them; repair them and run the restore again, or add --allow-damaged to restore without their records",
+		count, first)
+}

@@ -1,0 +1,144 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Succession says who restores a plan.
+type Succession struct {
+	// Into is the cluster that gets the topics; zero for one that does not exist yet.
+	Into kafka.UUID
+	// TakeOver is the successor whose claim is replaced; zero for none.
+	TakeOver kafka.UUID
+}
+
+// Check returns an error if the restore would orphan what another cluster has uploaded, or could not own what it
+// restores. Otherwise it reports whether Into is the owner already, so that no claim is needed. It only reads.
+func (s Succession) Check(ctx context.Context, bucket objectstore.Bucket, plan *Plan) (owns bool, err error) {
+	claims, err := checkpoint.Claims(ctx, bucket, plan.Cluster)
+	if err != nil {
+		return false, err
+	}
+	owner := plan.Cluster
+	if len(claims) > 0 {
+		owner = claims[len(claims)-1].Successor
+	}
+	if err := checkOrigins(ctx, bucket, plan, owner); err != nil || len(claims) == 0 {
+		return false, err
+	}
+	if owner == s.Into {
+		return true, checkRemaining(ctx, bucket, plan, claims[:len(claims)-1])
+	}
+	first := claims[0]
+	switch advice, err := adviseSuccessor(ctx, bucket, claims); {
+	case err != nil:
+		return false, err
+	case advice != "":
+		return false, fmt.Errorf("%w, and restoring it again would lose the records that were uploaded since: use `firn "+
+			"restore %s` instead", first, advice)
+	case s.TakeOver != first.Successor:
+		return false, fmt.Errorf("%w: restore the current owner with `firn restore --cluster %s`, or, if it never "+
+			"started, use --cluster %s --take-over %s", first, owner.Hex(), plan.Cluster.Hex(), first.Successor.Hex())
+	}
+	return false, nil
+}
+
+// checkOrigins rejects a cluster that has lost its predecessor's objects to a restore with --take-over.
+func checkOrigins(ctx context.Context, bucket objectstore.Bucket, plan *Plan, owner kafka.UUID) error {
+	checked := map[kafka.UUID]bool{plan.Cluster: true}
+	for i := range plan.Topics {
+		for _, origin := range plan.Topics[i].Origins {
+			if checked[origin] {
+				continue
+			}
+			checked[origin] = true
+			other, err := checkpoint.Owner(ctx, bucket, origin)
+			if err != nil {
+				return err
+			}
+			if other != owner && other != origin {
+				return fmt.Errorf("%w: topic %s of cluster %s now belongs to cluster %s: use `firn restore --cluster %[4]s` "+
+					"instead", checkpoint.ErrSuperseded, plan.Topics[i].Name, plan.Cluster.Hex(), other.Hex())
+			}
+		}
+	}
+	return nil
+}
+
+// checkRemaining rejects a topic that a cluster in the middle of the chain has restored, and may have changed since.
+func checkRemaining(ctx context.Context, bucket objectstore.Bucket, plan *Plan, between []*checkpoint.TakenError) error {
+	for _, claim := range slices.Backward(between) {
+		read, err := checkpoint.Read(ctx, bucket, claim.Successor)
+		if err != nil && !errors.Is(err, checkpoint.ErrNone) {
+			return err
+		}
+		for i := range plan.Topics {
+			topic := &plan.Topics[i]
+			newer := read != nil && hasTopic(read, topic.ID)
+			if !newer {
+				if newer, err = hasSegments(ctx, bucket, segment.TopicPrefix(claim.Successor, topic.ID)); err != nil {
+					return err
+				}
+			}
+			if newer {
+				return fmt.Errorf("cluster %s has a newer state of topic %s: restore it with --cluster %[1]s",
+					claim.Successor.Hex(), topic.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func hasTopic(read *checkpoint.Checkpoint, id kafka.TopicID) bool {
+	_, found := read.Image().TopicByID(id)
+	return found || slices.ContainsFunc(read.Deleted, func(d checkpoint.DeletedTopic) bool { return d.Topic.ID == id })
+}
+
+// adviseSuccessor returns the flags that restore the newest successor, or "" if no successor has uploaded a segment.
+// A cluster without a checkpoint does not count: its restore never finished, so no client has written to it.
+func adviseSuccessor(ctx context.Context, bucket objectstore.Bucket, claims []*checkpoint.TakenError) (string, error) {
+	advice := ""
+	for i, claim := range slices.Backward(claims) {
+		newest, err := checkpoint.NewestKey(ctx, bucket, claim.Successor)
+		if err != nil {
+			return "", err
+		}
+		if newest == "" {
+			continue
+		}
+		if advice == "" {
+			advice = "--cluster " + claim.Successor.Hex()
+			if i+1 < len(claims) {
+				advice += " --take-over " + claims[i+1].Successor.Hex()
+			}
+		}
+		if uploaded, err := hasSegments(ctx, bucket, claim.Successor.Hex()+"/"); uploaded || err != nil {
+			return advice, err
+		}
+	}
+	return "", nil
+}
+
+// hasSegments reports whether a prefix has a remote segment, whether or not a checkpoint lists it.
+func hasSegments(ctx context.Context, bucket objectstore.Bucket, prefix string) (found bool, err error) {
+	err = bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
+		if _, err := segment.ParseKey(object.Key); err == nil {
+			found = true
+			return fs.SkipAll
+		}
+		return nil
+	})
+	if err != nil {
+		return false, fmt.Errorf("look for remote segments under %s: %w", prefix, err)
+	}
+	return found, nil
+}
