@@ -24,6 +24,10 @@ func (t *transition) checkHold(cmd command.Command) error {
 		id = cmd.Partition.ID
 	case command.EmptyTier:
 		id = cmd.Partition.ID
+	case command.ReplaceRange:
+		if cmd.Compacted { // merges and packing keep every record
+			id = cmd.Partition.ID
+		}
 	case command.AdvanceStart:
 		// Without remote segments it may only follow the local log, which uploads depend on.
 		if partition, found := t.image.PartitionByID(cmd.Partition); found && tierOf(partition).Segments > 0 {

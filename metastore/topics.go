@@ -141,6 +141,9 @@ func (t *transition) deleteTopic(cmd command.DeleteTopic) error {
 	if !found {
 		return fmt.Errorf("topic %s: %w", cmd.ID, kafka.UnknownTopicID)
 	}
+	if cmd.Fence != 0 && topic.FirstEpoch >= cmd.Fence {
+		return command.UndoneError(topic.Name)
+	}
 	elapsedMs := t.observe(cmd.ElapsedMs)
 	if cmd.DeletedAt != 0 {
 		t.keepDeleted(topic, cmd, elapsedMs)

@@ -162,6 +162,9 @@ func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Imag
 	if err != nil {
 		return err
 	}
+	if cmd.Fence, err = undoFence(ctx, img, topic); err != nil {
+		return err
+	}
 	if err := mutate(ctx, len(topic.Partitions)); err != nil {
 		return err
 	}

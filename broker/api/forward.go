@@ -34,10 +34,11 @@ func (h *Handlers) atController(handle route) route {
 			return handle(ctx, req)
 		}
 		request, conn := encodeForwarded(req, h.options.Authorizer.Policy()), req.Conn
+		fenced := withUndoFence(h.options.Metadata.Image(), req, request)
 		return wire.Reply{Finish: func() *wire.Response {
 			ctx, cancel := context.WithTimeout(conn.Context, forwardTimeout)
 			defer cancel()
-			frame, err := h.options.Forwarder.Forward(ctx, request)
+			frame, err := h.options.Forwarder.Forward(ctx, fenced)
 			if err == nil {
 				response := wire.NewResponse()
 				response.AppendChunk(wire.Chunk{Bytes: frame})
@@ -100,6 +101,10 @@ func (h *Handlers) Carry(ctx context.Context, request []byte) (frame []byte, err
 
 // carryOut serves a request that stands alone.
 func (h *Handlers) carryOut(ctx context.Context, request []byte) (*wire.Response, error) {
+	ctx, request, err := readUndoFence(ctx, request)
+	if err != nil {
+		return nil, err
+	}
 	req, err := h.forwarded(ctx, request)
 	if err != nil {
 		return nil, err
@@ -151,6 +156,7 @@ func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
 const (
 	forwardedAnonymous  = 1
 	forwardedWithCaller = 2
+	forwardedWithFence  = 3 // see withUndoFence
 )
 
 // The bits of the broker's policy, as far as it concerns the client.

@@ -142,7 +142,11 @@ func (w *Rewrite) Abort() {
 // Commit puts the new segment in the place of the old ones. Who reads one of them goes on undisturbed. After
 // ErrSegmentsChanged, and after an error that leaves the log online, the log is as it was. It goes offline where it is
 // not known any more which files are in place: the next start makes it whole.
-func (w *Rewrite) Commit() error {
+func (w *Rewrite) Commit() error { return w.CommitIf(func() bool { return true }) }
+
+// CommitIf is Commit, but fails with ErrSegmentsChanged unless wanted returns true. It calls that after the files are
+// flushed, immediately before the swap.
+func (w *Rewrite) CommitIf(wanted func() bool) error {
 	l := w.log
 	w.into.findMaxTimestampOffset(w.file)
 	w.into.seal(w.endBase)
@@ -157,6 +161,9 @@ func (w *Rewrite) Commit() error {
 	defer release()
 	if err := w.check(); err != nil {
 		return err
+	}
+	if !wanted() {
+		return fmt.Errorf("swap in the rewritten segments of %s: %w", l.topicPartition, ErrSegmentsChanged)
 	}
 	noted := rewriteNote{state: w.noteTimes(), replaced: basesOf(w.replaced)}
 	w.over = true // from here on it is finished, by this start or by the next

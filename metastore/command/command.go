@@ -143,14 +143,17 @@ const (
 	version1 = 1
 	version2 = 2
 	version3 = 3
+	version4 = 4
 )
 
 // newestVersion is the highest version of a command's body that is read.
 func (t Type) newestVersion() uint8 {
 	switch t {
-	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment:
+	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment, TypeReplaceRange:
 		return version2
-	case TypeDeleteTopic, TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
+	case TypeDeleteTopic:
+		return version4
+	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
 		return version3
 	}
 	return version1
@@ -300,7 +303,7 @@ func readTierBody(kind Type, version uint8, c *Cursor) Command {
 	case TypeSeal:
 		return readSeal(c)
 	case TypeReplaceRange:
-		return readReplaceRange(c)
+		return readReplaceRange(c, version)
 	case TypePinSnapshot:
 		return PinSnapshot{Pin: c.Pin(), ElapsedMs: c.Int64()}
 	case TypeExtendPin:

@@ -117,7 +117,7 @@ func readErasureBody(kind Type, c *Cursor) Command {
 	case TypeStartErasure:
 		return StartErasure{Erasure: *c.Erasure(), Restored: c.Bool()}
 	case TypeReplaceErased:
-		return ReplaceErased{ID: c.UUID(), Records: c.Int64(), Replace: readReplaceRange(c).(ReplaceRange)}
+		return ReplaceErased{ID: c.UUID(), Records: c.Int64(), Replace: readReplaceRange(c, version1)}
 	case TypeErasureProgress:
 		return ErasureProgress{
 			ID: c.UUID(), Stage: c.stage(), Partition: c.Int32(), LeaderEpoch: c.LeaderEpoch(), Next: c.Int64(),

@@ -81,6 +81,23 @@ type ReplaceRange struct {
 	Discarded   []Garbage    // Partition, ElapsedMs and Index are filled in by the state machine
 	Below       Below        // if the start lies in an added reference
 	ElapsedMs   int64
+	// Compacted says that the new segment lacks records of the old ones, so a legal hold rejects the command.
+	Compacted bool
+}
+
+// bodyVersion is 2 for a compaction. Both versions have the same fields.
+func (c ReplaceRange) bodyVersion() uint8 {
+	if c.Compacted {
+		return version2
+	}
+	return version1
+}
+
+func (c ReplaceRange) neededLevel() int16 {
+	if c.Compacted {
+		return Level9
+	}
+	return 0
 }
 
 // Type is TypeReplaceRange.
@@ -100,8 +117,9 @@ func (c ReplaceRange) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(dst, c.ElapsedMs)
 }
 
-func readReplaceRange(c *Cursor) Command {
+func readReplaceRange(c *Cursor, version uint8) ReplaceRange {
 	return ReplaceRange{
+		Compacted:   version == version2,
 		Partition:   c.Partition(),
 		LeaderEpoch: c.LeaderEpoch(),
 		Version:     c.Int64(),

@@ -14,5 +14,7 @@ func SafetyFixes() []SafetyFix {
 		{Level2, "a broker whose disk hangs or is full, or that its followers cannot reach, keeps leading its partitions"},
 		{Level3, "deleted topics and records cannot be brought back, topics cannot be put under a legal hold, and uploads " +
 			"are not compressed"},
+		{Level9, "a compaction that commits at the moment when a legal hold is set may still remove records"},
+		{Level9, "a delayed request to delete a topic may delete it again after an undo"},
 	}
 }

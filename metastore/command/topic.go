@@ -2,6 +2,7 @@ package command
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -123,18 +124,33 @@ type DeleteTopic struct {
 	// tenth of the age of its oldest record, from MinWaitMs to MaxWaitMs; with Keep, for good.
 	DeletedAt            int64
 	MinWaitMs, MaxWaitMs int64
+	// Fence rejects the command if an undo has brought the topic back in this leader epoch or a later one. 0 is no fence.
+	Fence kafka.LeaderEpoch
 }
 
-// bodyVersion is 3 if the topic can be brought back.
+// UndoneError rejects a deletion that was requested before an undo of the topic. Its code is retriable: a client that
+// still waits for the response may have reached a broker that had not yet seen the undo.
+func UndoneError(topic string) error {
+	return fmt.Errorf("topic %q was brought back after its deletion was requested; repeat the request to delete it: %w",
+		topic, kafka.NotController)
+}
+
+// bodyVersion is 3 if the topic can be brought back, and 4 with a fence.
 func (c DeleteTopic) bodyVersion() uint8 {
-	if c.DeletedAt != 0 {
+	switch {
+	case c.Fence != 0:
+		return version4
+	case c.DeletedAt != 0:
 		return version3
 	}
 	return version2
 }
 
 func (c DeleteTopic) neededLevel() int16 {
-	if c.DeletedAt != 0 {
+	switch {
+	case c.Fence != 0:
+		return Level9
+	case c.DeletedAt != 0:
 		return Level3
 	}
 	return 0
@@ -150,7 +166,11 @@ func (c DeleteTopic) appendBody(dst []byte) []byte {
 	if c.bodyVersion() == version2 {
 		return dst
 	}
-	return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(dst, c.DeletedAt), c.MinWaitMs), c.MaxWaitMs)
+	dst = appendVarints(dst, c.DeletedAt, c.MinWaitMs, c.MaxWaitMs)
+	if c.bodyVersion() == version3 {
+		return dst
+	}
+	return binary.AppendVarint(dst, int64(c.Fence))
 }
 
 func readDeleteTopic(c *Cursor, version uint8) Command {
@@ -160,6 +180,9 @@ func readDeleteTopic(c *Cursor, version uint8) Command {
 	}
 	if version > version2 {
 		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = c.Int64(), c.Int64(), c.Int64()
+	}
+	if version > version3 {
+		cmd.Fence = c.LeaderEpoch()
 	}
 	return cmd
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/retention"
@@ -53,16 +52,13 @@ func (p *Partitions) cleanerWaits(partition *replica.Partition) bool {
 	return found && spec.Tier != nil && spec.Tier.Undo.CleanerWaits(p.ElapsedMs())
 }
 
-// heldSink ends a pass of the cleaner that was in progress when a legal hold began.
+// heldSink ends a pass of the cleaner over a local log that was in progress when a legal hold began.
 type heldSink struct {
-	compaction.Sink
+	*storage.Rewrite
 	partition *replica.Partition
 }
 
 // Commit implements compaction.Sink.
 func (s heldSink) Commit() error {
-	if s.partition.Config().Hold {
-		return storage.ErrSegmentsChanged
-	}
-	return s.Sink.Commit()
+	return s.CommitIf(func() bool { return !s.partition.Config().Hold })
 }

@@ -67,7 +67,7 @@ func (l *compactedTier) Replace(firstBase, endBase int64) (compaction.Sink, erro
 	if err != nil {
 		return nil, err
 	}
-	return heldSink{sink, l.partition}, nil
+	return sink, nil
 }
 
 // SetCleaned implements compaction.Log. A node alone that loses its local log cleans once more.

@@ -211,7 +211,11 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.replace(segments, firstBase, endBase)
+	s, err := l.replace(segments, firstBase, endBase)
+	if err == nil {
+		s.compacts = true
+	}
+	return s, err
 }
 
 func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64) (s *Sink, err error) {

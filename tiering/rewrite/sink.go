@@ -33,6 +33,7 @@ type Sink struct {
 	index              indexes
 	indexBase          int64                     // the offsets in index are relative to it
 	onlyPacked         bool                      // the segment is not committed unless it is packed
+	compacts           bool                      // the segment is the log cleaner's, so a legal hold stops it
 	wanted             func(logStart int64) bool // asked before each attempt to commit; nil: it always is
 	// command returns what is proposed instead of a ReplaceRange; it may be nil.
 	command func(command.ReplaceRange) command.Command
@@ -114,6 +115,9 @@ func (s *Sink) commit(ctx context.Context) error {
 // which some are written anew and some are not.
 func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 	l := s.log
+	if s.isHeld() {
+		return command.SegmentEntry{}, storage.ErrSegmentsChanged
+	}
 	last, err := l.tail(ctx, s.old[len(s.old)-1])
 	if err != nil {
 		return command.SegmentEntry{}, err

@@ -49,6 +49,9 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		if s.wanted != nil && !s.wanted(tier.Start) {
 			return storage.ErrSegmentsChanged
 		}
+		if err := s.guardHold(ctx, &cmd); err != nil {
+			return err
+		}
 		cmd.Version = tier.Version
 		proposal := command.Command(cmd)
 		if s.command != nil {
@@ -60,6 +63,9 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		}
 		if done, lookErr := l.isPlaced(ctx, entry); done || lookErr != nil {
 			return errors.Join(lookErr)
+		}
+		if s.compacts && errors.Is(err, kafka.PolicyViolation) { // a legal hold has begun
+			return storage.ErrSegmentsChanged
 		}
 		if !errors.Is(err, command.ErrTierMoved) || attempt == swapAttempts {
 			return err

@@ -1,0 +1,34 @@
+package rewrite
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// isHeld reports whether the segment is a compaction's, and this broker knows of a legal hold on its topic.
+func (s *Sink) isHeld() bool {
+	topic, found := s.log.options.Metadata.Image().HeadingByID(s.log.tp.ID)
+	return s.compacts && found && settings.IsHeld(topic.Configs)
+}
+
+// guardHold keeps a compaction from committing under a legal hold that began during its upload. From level 9 the state
+// machine decides. Below it, only a hold that is committed between this check and the command is missed.
+func (s *Sink) guardHold(ctx context.Context, cmd *command.ReplaceRange) error {
+	if !s.compacts {
+		return nil
+	}
+	metadata := s.log.options.Metadata
+	if cmd.Compacted = metadata.Image().FeatureLevel(command.Feature) >= command.Level9; cmd.Compacted {
+		return nil
+	}
+	if err := metadata.WaitReady(ctx); err != nil {
+		return err
+	}
+	if s.isHeld() {
+		return storage.ErrSegmentsChanged
+	}
+	return nil
+}
