@@ -34,6 +34,7 @@ func (s *Store) form(ctx context.Context) error {
 	if s.options.Cluster == nil || !s.isEmpty() {
 		return nil
 	}
+	mayFound := s.options.Cluster.MayFound
 	for {
 		self := s.greeting().status(s.options.NodeID, s.Directory())
 		self.AutoJoin = s.options.Cluster.AutoJoin
@@ -47,6 +48,12 @@ func (s *Store) form(ctx context.Context) error {
 				"node's address, set it as the controller's address in advertised.listeners; otherwise list the address of each "+
 				"node",
 				s.options.Cluster.Voters[0].Address)
+		case decision.Action == quorum.Found && mayFound != nil:
+			if err := mayFound(ctx); err != nil && ctx.Err() == nil {
+				return err
+			}
+			mayFound = nil
+			continue // the voters' responses may be old by now
 		case decision.Action == quorum.Found:
 			if err := s.chooseLevel(answers); err != nil {
 				return err
@@ -77,6 +84,11 @@ func (s *Store) mayLeadElsewhere() bool {
 // begin founds a cluster with this node as its sole voter. The others follow its log and then get their votes, as they
 // do where a node that has always been alone gets company.
 func (s *Store) begin() error {
+	if founding := s.options.Cluster.Founding; founding != nil {
+		if err := founding(); err != nil {
+			return err
+		}
+	}
 	cluster := kafka.NewUUID()
 	s.options.Logger.Info("creating new cluster", "cluster", cluster.String())
 	if len(s.options.Cluster.Voters) > 1 {

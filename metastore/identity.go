@@ -2,6 +2,7 @@ package metastore
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"time"
@@ -40,6 +41,10 @@ type Cluster struct {
 	DiskTimeout time.Duration
 	// EarlyElections has a voter replace a dead or silent leader before raft's timeout, if a majority agrees.
 	EarlyElections bool
+	// MayFound is called before this node creates a cluster. It may block, and its error stops the store. It may be nil.
+	MayFound func(context.Context) error
+	// Founding is called immediately before this node creates a cluster. It may be nil.
+	Founding func() error
 }
 
 // Keys of our own in the stable space of the raft database. They lie beside log and vote, so that a node that loses

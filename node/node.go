@@ -161,6 +161,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if !options.Config.Alone() {
 		options.Waiting = func(meta *metastore.Store) func() { return answerWaiting(ctx, options, deps, meta) }
 	}
+	options.MayFound = mayFound(options.Config, deps)
 	var membership *membership
 	opened := make(chan struct{})
 	options.Opening = func(b *base.Base) {

@@ -29,6 +29,7 @@ type reports struct {
 	hidden     *hidden.Records
 	health     *overview.Health
 	watch      *survey.Watch
+	occupants  *occupantWatch
 }
 
 func newReports(b *base.Base, h *history, p *partitions) reports {
@@ -47,7 +48,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	attached := &attachments.API{Client: attach.Client{Controller: b.Meta}, Pending: h.configured.Pending}
 	b.Registerer.MustRegister(attached.Collector())
 	r := reports{
-		leaders: leaders, attached: attached,
+		leaders: leaders, attached: attached, occupants: &occupantWatch{base: b, bucket: h.bucket},
 		tier: &adminhistory.Tier{
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
 			Leaders: leaders, Items: b.Meta.Items, StorageClass: class, Attachments: attached.Describe,
@@ -74,6 +75,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			Registry: func() *health.Registry { return registryHealth(b, p) },
 		},
 	}
+	r.watch.Occupants = r.occupants.Unacknowledged
 	// Before the other watchers, which may wait for a disk.
 	b.Meta.Watch((&registration.ChangeLog{Logger: b.Logger, NodeID: cfg.NodeID}).Apply)
 	r.leaders.Serve()

@@ -41,6 +41,7 @@ func (n *Node) run() {
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
 	if !b.Restoring {
+		parts.Run("other clusters", p.reports.occupants.Run)
 		parts.Run("attachments", h.attachments.Run)
 		parts.Run("link copies", p.copier.Run)
 	}

@@ -49,6 +49,9 @@ type Report struct {
 
 	// IgnoredSettings are in its configuration, and are unknown or name a check that firn does not make.
 	IgnoredSettings []string `json:",omitempty"`
+	// Occupants are the ids of clusters that had records in the object store when this node created its cluster, and
+	// that nobody has restored or acknowledged.
+	Occupants []string `json:",omitempty"`
 	// Delivery has the problems of share groups.
 	Delivery Delivery `json:",omitzero"`
 	// Registry is nil if the node has no schema registry listener.

@@ -45,6 +45,7 @@ type Watch struct {
 	CertificateEnds func() map[string]time.Time // by listener
 	IgnoredSettings func() []string
 	Registry        func() *health.Registry
+	Occupants       func() []string // see health.Report
 
 	MetadataDir        string
 	ReserveBytes       int64 // of each disk

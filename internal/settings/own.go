@@ -55,6 +55,12 @@ func ownRows() []row {
 		{"firn.tier.merge.bytes", Long, "67108864", ClusterWide, between(0, 256<<20), Acts,
 			"Target size in bytes for merging small adjacent remote segments, at most 256 MiB. Segments of at least a quarter " +
 				"of it are not merged. 0 disables merging."},
+		{RefuseOccupied, Boolean, "false", ReadOnly, nil, Acts,
+			"Whether a node with empty directories refuses to create a cluster if firn.object.store has records of another " +
+				"cluster that nobody has restored. It then also waits for an unreachable store."},
+		{OtherClusters, List, "", ClusterWide, nil, Acts,
+			"Ids of clusters whose records are in firn.object.store on purpose. A new cluster neither warns of them nor " +
+				"refuses to start."},
 		{"firn.tier.gc.grace.ms", Long, "900000", ReadOnly, atLeast(0), Acts,
 			"Milliseconds that an object is kept after its last reference is removed, for readers that still use it."},
 		{DefaultUndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,

@@ -51,6 +51,8 @@ type Options struct {
 	Restoring bool
 	// NewCluster is the id that a cluster gets if it begins here; zero draws one.
 	NewCluster kafka.UUID
+	// MayFound, if it is set, is called before the node creates a cluster. Its error stops the start.
+	MayFound func(context.Context) error
 	// Waiting, if it is set, is called when the node begins to wait for its metadata, which may take until another node is
 	// started, and what it returns when that is over.
 	Waiting func(*metastore.Store) (end func())
@@ -92,6 +94,9 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if options.Config, err = options.alone(); err != nil {
 		return nil, err
 	}
+	if err := options.checkFoundingAlone(ctx); err != nil {
+		return nil, err
+	}
 	m, cfg := &Metadata{Options: options, deleted: newDeletions()}, &options.Config
 	if err := options.makeMetadataDir(); err != nil {
 		return nil, fmt.Errorf("metadata.log.dir: %w", err)
@@ -107,7 +112,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := options.cluster(ctx, m.guard)
+	cluster, err := m.foundableCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -237,6 +242,9 @@ func (m *Metadata) Trouble() error { return errors.Join(m.State.Trouble(), m.Met
 func (m *Metadata) claim(ctx context.Context) error {
 	if m.Meta.Image().ClusterID.IsZero() {
 		id, err := m.newClusterID()
+		if err == nil && !m.Restoring {
+			err = m.noteFounding()
+		}
 		if err != nil {
 			return err
 		}

@@ -253,6 +253,10 @@ type TierConfig struct {
 	UploadDeadline time.Duration
 	// Reservation is how long the name of an upload is reserved (firn.tier.reservation.ms, 15 min).
 	Reservation time.Duration
+	// RefuseOccupied keeps a node from creating a cluster beside another's records (firn.tier.refuse.occupied.prefix).
+	RefuseOccupied bool
+	// OtherClusters are the ids of clusters that share the object store on purpose (firn.tier.other.clusters).
+	OtherClusters []string
 	// Grace is how long an object stays after its last reference went (firn.tier.gc.grace.ms, 15 min).
 	Grace time.Duration
 	// ScrubInterval is the time between two comparisons of the object store with the manifests

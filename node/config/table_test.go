@@ -105,6 +105,7 @@ func changed() map[string]string {
 		"connection.failed.authentication.delay.ms": "5", "firn.bootstrap.user.file": "users",
 		settings.ExportWarehouse: "s3://lake", settings.ExportCatalog: "http://catalog",
 		settings.Attach: "s3://source", settings.AttachPollMs: "500", settings.LinkConfigDir: "links", settings.LinkPollMs: "500",
+		settings.RefuseOccupied: "true", settings.OtherClusters: "5",
 		"transaction.state.log.segment.bytes": "5", "transactional.id.expiration.ms": "5",
 		"unclean.leader.election.enable": "true", "controlled.shutdown.enable": "false",
 		"replica.selector.class": rackSelector, "authorizer.class.name": settings.StandardAuthorizer,

@@ -94,6 +94,8 @@ type restoration struct {
 	cluster kafka.UUID // that comes to be, or that is added to
 	// existing: there is a node in the directories, which gets some topics more.
 	existing bool
+	// leftover: the directories have only the empty databases of a node that never belonged to a cluster.
+	leftover bool
 	// unfinished: an earlier restore has left something in the directories.
 	unfinished   *base.RestoreMark
 	notCommitted []string
@@ -131,7 +133,8 @@ func (r *restoration) lookAtTarget() error {
 			used = dir
 		}
 	}
-	r.existing = used != ""
+	r.leftover = used != "" && r.files.NeverJoined(r.list)
+	r.existing = used != "" && !r.leftover
 	if r.existing && len(r.options.Topics) == 0 && !r.options.DryRun {
 		return fmt.Errorf("%s contains data: a cluster can be restored only into empty or missing directories, so use "+
 			"another --data-dir, or move that one away; --topic restores individual topics into a stopped node", used)
@@ -231,6 +234,11 @@ func (r *restoration) prepare() error {
 		r.cluster = successor
 		if err := r.clear(); err != nil {
 			return fmt.Errorf("clean up an interrupted restore: %w", err)
+		}
+	}
+	if r.leftover {
+		if err := r.clear(); err != nil {
+			return fmt.Errorf("remove the files of a node that never joined a cluster: %w", err)
 		}
 	}
 	if err := vfs.MkdirAllDurable(fsys, cfg.MetadataDir); err != nil {

@@ -1,0 +1,185 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/restore"
+)
+
+const (
+	// occupantInterval is the time between two checks whether an occupant has been restored or removed. Each costs two
+	// requests for each occupant, and there are none without a warning.
+	occupantInterval = 5 * time.Minute
+	// foundingRetryMax bounds the delay between a store's return and the start of a node that waits for it.
+	foundingRetryMax = 10 * time.Second
+)
+
+// mayFound returns the check that keeps a node from creating a cluster beside another's records, or nil if it is off.
+// It waits for an unreachable store: a disk is often lost in the same outage, and only the first start could tell.
+func mayFound(cfg config.Config, deps Dependencies) func(context.Context) error {
+	if !cfg.Tier.RefuseOccupied || !mindsOccupants(&cfg) {
+		return nil
+	}
+	deps.Registry = prometheus.NewRegistry() // the node opens the store again
+	return func(ctx context.Context) (err error) {
+		parts := lifecycle.New(deps.Logger)
+		defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
+		bucket, err := OpenBucket(ctx, parts, cfg, deps)
+		if err != nil {
+			return err
+		}
+		ignored := func(cluster kafka.UUID) bool { return isListed(cfg.Tier.OtherClusters, cluster) }
+		for backoff := (retry.Backoff{Min: time.Second, Max: foundingRetryMax}); ; {
+			found, err := findOccupants(ctx, bucket, ignored)
+			if err == nil {
+				return occupiedError(found)
+			}
+			if errors.Is(err, objectstore.ErrUnavailable) {
+				deps.Logger.Warn("waiting for the object store before creating a cluster, because "+settings.RefuseOccupied+
+					" is set", "err", err)
+				if retry.Sleep(ctx, backoff.Next()) == nil {
+					continue
+				}
+			}
+			return fmt.Errorf("look for other clusters in firn.object.store (%s): %w", settings.RefuseOccupied, err)
+		}
+	}
+}
+
+func occupiedError(occupants []kafka.UUID) error {
+	if len(occupants) == 0 {
+		return nil
+	}
+	ids := strings.Join(hexIDs(occupants), ",")
+	return fmt.Errorf("this node has no data, but firn.object.store has records of cluster %s: if that cluster's disks "+
+		"are lost, run `firn restore --cluster %s` with this node's settings; to create an empty cluster beside it, set "+
+		"%s=%s, or use another prefix", ids, occupants[0].Hex(), settings.OtherClusters, ids)
+}
+
+// mindsOccupants is false without tiered storage, and for a read replica that attaches the cluster in its own store.
+func mindsOccupants(cfg *config.Config) bool {
+	own := storeLocation(cfg.ObjectStore)
+	return cfg.Tier.Enabled && !slices.ContainsFunc(cfg.Attach, func(text string) bool { return storeLocation(text) == own })
+}
+
+// storeLocation reduces a store's URL to the parts that say where its objects are.
+func storeLocation(text string) string {
+	parsed, err := url.Parse(text)
+	if err != nil {
+		return text
+	}
+	return parsed.Query().Get("endpoint") + " " + path.Join(parsed.Host, parsed.Path)
+}
+
+func findOccupants(ctx context.Context, bucket objectstore.Bucket, ignored func(kafka.UUID) bool) (
+	[]kafka.UUID, error,
+) {
+	clusters, err := checkpoint.Clusters(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	return restore.Occupants(ctx, bucket, slices.DeleteFunc(clusters, ignored))
+}
+
+func isListed(ids []string, cluster kafka.UUID) bool {
+	return slices.ContainsFunc(ids, func(text string) bool {
+		id, err := checkpoint.ParseClusterID(text)
+		return err == nil && id == cluster
+	})
+}
+
+func hexIDs(clusters []kafka.UUID) (ids []string) {
+	for _, cluster := range clusters {
+		ids = append(ids, cluster.Hex())
+	}
+	return ids
+}
+
+// occupantWatch runs on the node that has created the cluster. It warns of other clusters' records in the store until
+// each is restored, removed, attached or acknowledged, and then never looks again.
+type occupantWatch struct {
+	base   *base.Base
+	bucket objectstore.Bucket
+
+	mu    sync.Mutex // guards found
+	found []kafka.UUID
+}
+
+// Run returns when ctx ends.
+func (w *occupantWatch) Run(ctx context.Context) error {
+	founded, err := w.base.Founded()
+	if err == nil && founded && (!mindsOccupants(&w.base.Config) || w.watch(ctx)) {
+		err = w.base.ForgetFounding()
+	}
+	if err != nil {
+		w.base.Logger.Warn("failed to update the check for other clusters in the object store", "err", err)
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// watch returns true once there is nothing to warn of, and false if ctx ends first.
+func (w *occupantWatch) watch(ctx context.Context) bool {
+	found, err := findOccupants(ctx, w.bucket, w.ignores)
+	for backoff := (retry.Backoff{Min: time.Second, Max: time.Minute}); err != nil; { // health reports the outage
+		if retry.Sleep(ctx, backoff.Next()) != nil {
+			return false
+		}
+		found, err = findOccupants(ctx, w.bucket, w.ignores)
+	}
+	if len(found) > 0 {
+		w.base.Logger.Error("created a new cluster in an object store that has another cluster's records; if its disks "+
+			"are lost, stop this cluster and run `firn restore`, otherwise add its id to "+settings.OtherClusters,
+			"clusters", strings.Join(hexIDs(found), ","))
+	}
+	for w.set(found); len(found) > 0; w.set(found) {
+		if retry.Sleep(ctx, occupantInterval) != nil {
+			return false
+		}
+		if left, err := restore.Occupants(ctx, w.bucket, w.remaining()); err == nil {
+			found = left
+		}
+	}
+	return true
+}
+
+func (w *occupantWatch) ignores(cluster kafka.UUID) bool {
+	img := w.base.Meta.Image()
+	attached := func(a *image.Attachment) bool { return a.Cluster == cluster || a.Current == cluster }
+	return cluster == img.ClusterID || isListed(w.base.Live().Tier.OtherClusters, cluster) ||
+		slices.ContainsFunc(img.Attachments(), attached)
+}
+
+func (w *occupantWatch) set(found []kafka.UUID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.found = found
+}
+
+func (w *occupantWatch) remaining() []kafka.UUID {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(w.found), w.ignores)
+}
+
+// Unacknowledged returns the ids of the clusters that health warns of.
+func (w *occupantWatch) Unacknowledged() []string { return hexIDs(w.remaining()) }

@@ -1,0 +1,66 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Occupants returns those of some clusters that have remote records which no finished restore has taken over.
+func Occupants(ctx context.Context, bucket objectstore.Bucket, clusters []kafka.UUID) ([]kafka.UUID, error) {
+	var occupants []kafka.UUID
+	for _, cluster := range clusters {
+		occupies, err := isOccupant(ctx, bucket, cluster)
+		if _, corrupt := errors.AsType[*checkpoint.CorruptError](err); err != nil && !corrupt {
+			return nil, err
+		}
+		if occupies || err != nil { // a corrupt claim does not show that anybody has the records
+			occupants = append(occupants, cluster)
+		}
+	}
+	return occupants, nil
+}
+
+func isOccupant(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+	claims, err := checkpoint.Claims(ctx, bucket, cluster)
+	if err != nil {
+		return false, err
+	}
+	for _, claim := range claims {
+		if newest, err := checkpoint.NewestKey(ctx, bucket, claim.Successor); err != nil || newest != "" {
+			return false, err
+		}
+	}
+	if uploaded, err := hasSegments(ctx, bucket, cluster.Hex()+"/"); uploaded || err != nil {
+		return uploaded, err
+	}
+	return hasInheritedSegments(ctx, bucket, cluster)
+}
+
+// hasInheritedSegments reports whether a restored cluster has segments of a predecessor, and still owns them.
+func hasInheritedSegments(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+	read, err := checkpoint.Read(ctx, bucket, cluster)
+	if errors.Is(err, checkpoint.ErrNone) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	topics := slices.Clone(read.Topics)
+	for i := range read.Deleted {
+		topics = append(topics, read.Deleted[i].Topic)
+	}
+	for i := range topics {
+		hasRecords := slices.ContainsFunc(topics[i].Partitions, func(p checkpoint.Partition) bool { return p.Segments > 0 })
+		if !hasRecords || len(topics[i].Origins) == 0 {
+			continue
+		}
+		claims, err := checkpoint.Claims(ctx, bucket, topics[i].Origins[0])
+		return slices.ContainsFunc(claims, func(c *checkpoint.TakenError) bool { return c.Successor == cluster }), err
+	}
+	return false, nil
+}
