@@ -78,7 +78,8 @@ func occupiedError(occupants []kafka.UUID) error {
 // mindsOccupants is false without tiered storage, and for a read replica that attaches the cluster in its own store.
 func mindsOccupants(cfg *config.Config) bool {
 	own := storeLocation(cfg.ObjectStore)
-	return cfg.Tier.Enabled && !slices.ContainsFunc(cfg.Attach, func(text string) bool { return storeLocation(text) == own })
+	isOwn := func(text string) bool { return storeLocation(text) == own }
+	return cfg.Tier.Enabled && !slices.ContainsFunc(cfg.Attach, isOwn)
 }
 
 // storeLocation reduces a store's URL to the parts that say where its objects are.

@@ -75,8 +75,8 @@ func checkOrigins(ctx context.Context, bucket objectstore.Bucket, plan *Plan, ow
 }
 
 // checkRemaining rejects a topic that a cluster in the middle of the chain has restored, and may have changed since.
-func checkRemaining(ctx context.Context, bucket objectstore.Bucket, plan *Plan, between []*checkpoint.TakenError) error {
-	for _, claim := range slices.Backward(between) {
+func checkRemaining(ctx context.Context, bucket objectstore.Bucket, plan *Plan, middle []*checkpoint.TakenError) error {
+	for _, claim := range slices.Backward(middle) {
 		read, err := checkpoint.Read(ctx, bucket, claim.Successor)
 		if err != nil && !errors.Is(err, checkpoint.ErrNone) {
 			return err
