@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -62,4 +65,32 @@ func TestErasureKeepsStrayLogsWithoutAMatch(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Broker 1 alone has the last records when broker 2 is elected without them.
+func TestErasureCoversTheRecordsThatAFollowerKeeps(t *testing.T) {
+	for name, returnsFirst := range map[string]bool{"kept before the order": true, "truncated after it": false} {
+		t.Run(name, func(t *testing.T) {
+			whileErasing(t, map[string]string{"min.insync.replicas": "1"}, func(e *erasing) {
+				e.stop(2, 3)
+				lost := &kgo.Record{Topic: "t", Key: []byte(erasedKey)}
+				must(t, e.client().ProduceSync(e.context(), lost).FirstErr())
+				e.stop(1)
+				e.begin(2, 3)
+				must(t, e.elect(kadm.ElectLiveReplica, "t"))
+				if !returnsFirst {
+					e.order()
+				}
+				e.begin(1)
+				e.inSync("t")
+				if kept := e.lostFolders(1); (len(kept) == 1) != returnsFirst {
+					t.Fatalf("the broker keeps %v", kept)
+				}
+				if returnsFirst {
+					e.order()
+				}
+				e.expectErased()
+			})
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/check"
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
@@ -195,7 +197,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 	return api.Options{
 		Forwarder: forwarder{b.Meta}, Audit: b.Audit, Authorizer: b.Authorizer, Questions: p.questions,
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
-		Placement:   placement{room: b.Logs.RoomForLogs},
+		Placement:   placement{room: b.Logs.RoomForLogs, quorum: b.Meta, logger: b.Logger},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
 		Joiner: p.coordinators.Joiner(), Shares: p.shares,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
@@ -234,7 +236,26 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 // placement places new partitions. A single node rejects them while it has no room.
 type placement struct {
 	controller.Placement
-	room func() error
+	room   func() error
+	quorum registration.Quorum
+	logger *slog.Logger
+}
+
+// offlineLogsTimeout is the time of an election of the controller.
+const offlineLogsTimeout = 2 * time.Second
+
+// ElectUnclean implements api.Placement. It avoids the replicas that have reported an offline log to the controller.
+func (p placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
+	if img.Alone() || img.FeatureLevel(command.Feature) < command.Level9 {
+		return p.Placement.ElectUnclean(img, wanted)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), offlineLogsTimeout)
+	defer cancel()
+	offline, err := registration.OfflineLogs(ctx, p.quorum)
+	if err != nil {
+		p.logger.Warn("failed to find offline logs before an unclean election", "err", err)
+	}
+	return offline.ElectUnclean(img, wanted)
 }
 
 // checkRoom checks the disks of a single node. In a cluster, the disks of the controller say nothing about those of the

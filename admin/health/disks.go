@@ -113,8 +113,14 @@ func (j *judge) logs() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Offline })
 	j.find("logs_offline", view.Warning, s,
 		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or corrupt"+because(s.example.Reason)+".",
-		"If another replica is the leader, the log is re-replicated automatically. If this is the only replica, run `firn "+
-			"log verify PATH` to find the problem.")
+		"If another replica is the leader, the log is re-replicated automatically. If this is the last in-sync replica, "+
+			"run `firn log verify PATH` to find the problem.")
+	s = j.topicsWith(func(r *Report) []Trouble { return r.Lost })
+	j.find("records_lost", view.Warning, s,
+		"Committed records of "+s.topics.text("topic")+" are lost, because a leader was elected without them. "+
+			"Copies are kept on "+ids("broker", s.brokers)+because(s.example.Reason)+".",
+		"`firn log dump PATH` prints them. Produce again those that you need, then delete the "+
+			"{directory|directories} ending in `-lost-damaged`.")
 }
 
 func (j *judge) cleaner() {

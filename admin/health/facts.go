@@ -60,6 +60,8 @@ type Report struct {
 	// Troubles of its logs.
 
 	Offline, SetAside, Uploads, StuckMoves []Trouble
+	// Lost are its directories with committed records that a leader lacked. The reason is a path.
+	Lost []Trouble `json:",omitempty"`
 	// Search is nil if the node has not looked for records of partitions without a leader.
 	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.

@@ -61,7 +61,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 			setAside.add(health.Trouble{Name: tp.Topic, Reason: reason.Error()})
 		}
 	}
-	report.Delivery, report.Occupants = w.delivery(), w.Occupants()
+	report.Delivery, report.Occupants, report.Lost = w.delivery(), w.Occupants(), w.lost()
 	report.Offline, report.SetAside = offline.list(), setAside.list()
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)

@@ -34,3 +34,15 @@ func (w *Watch) search() *health.Search {
 	}
 	return &health.Search{Found: found.list()}
 }
+
+// lost lists the directories with lost records. Like search, it leaves a slow disk alone.
+func (w *Watch) lost() []health.Trouble {
+	if w.Self().Sickness == image.SlowDisk {
+		return nil
+	}
+	found := troubles{}
+	for _, dir := range w.Logs.Lost() {
+		found.add(health.Trouble{Name: dir.Topic, Reason: dir.Path})
+	}
+	return found.list()
+}

@@ -144,14 +144,8 @@ func (p *Partition) followHighWatermark() {
 // cut removes what the leader does not have, by leader epochs.
 func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders storage.EpochEndOffset) error {
 	end, to := log.EndOffset(), log.DivergesAt(leaders)
-	// What this replica has deleted locally is in the bucket or has expired, whatever it had at those offsets.
-	if from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark(); from < committed && !p.Linked() {
-		if current := p.state.Load().epoch; current != epoch { // the high watermark may belong to the new epoch
-			return fmt.Errorf("cannot truncate %s in leader epoch %d: the current epoch is %d: %w",
-				p.topicPartition, epoch, current, kafka.FencedLeaderEpoch)
-		}
-		p.manager.options.Logger.Warn("committed records are lost: the elected leader does not have them",
-			"partition", p.topicPartition.String(), "leader", p.Leader(), "from", from, "records", committed-from)
+	if err := p.keepCommitted(log, epoch, to); err != nil {
+		return err
 	}
 	p.manager.options.Logger.Info("truncated follower log to match the leader",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())
@@ -179,6 +173,11 @@ func (p *Partition) beginAgain(log *storage.Log, epoch kafka.LeaderEpoch, answer
 	}
 	if from == log.EndOffset() {
 		return answer.Err // nothing would change
+	}
+	if errors.Is(answer.Err, kafka.OffsetOutOfRange) { // else the bucket has them, even if this broker does not know yet
+		if err := p.keepCommitted(log, epoch, from); err != nil {
+			return err
+		}
 	}
 	p.manager.options.Logger.Info("truncating follower log fully to restart it at a new offset",
 		"partition", p.topicPartition.String(),

@@ -176,7 +176,7 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []asking, answers []e
 // ask takes the partition's wish, if it still has one.
 func (p *Partition) ask() (asking, bool) {
 	if p.resigns() {
-		return asking{partition: p, wish: command.ISRWish{Partition: p.id}}, true
+		return asking{partition: p, wish: command.Resignation(p.id, p.logIsOffline())}, true
 	}
 	state := p.state.Load()
 	if state.followers == nil {

@@ -22,6 +22,8 @@ func (p *Partition) resigns() bool {
 	switch {
 	case !found || !p.manager.registered(img):
 		return false
+	case len(spec.Replicas) > 1 && (spec.Leader == own || spec.Leader == kafka.NoBroker) && p.logIsOffline():
+		return true // the last in-sync replica gives up the leadership, and an unclean election has to avoid this one
 	case !spec.CountsOn(own):
 		return log != nil && log.Damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
 	case err != nil:
@@ -31,6 +33,8 @@ func (p *Partition) resigns() bool {
 	spare := len(spec.ISR) > spec.Minimum() || len(spec.ISR) == len(spec.Replicas) || !p.state.Load().inSync
 	return spare && spec.Leader != kafka.NoBroker && spec.CanSpare(own)
 }
+
+func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(p.topicPartition) }
 
 // offerResignation has the controller told so, with the wishes for other in-sync replicas, and a damaged log replaced
 // once it knows.
@@ -69,9 +73,12 @@ func (p *Partition) mayProve(state *leadership) error {
 	return unfit() // who finds the damage from here on finds the epoch, too
 }
 
-// noteRepaired lets go of what was kept of a damaged log, when the replica has caught up with another one.
+// noteRepaired lets go of what was kept of a damaged log, when the replica has caught up with another one. If it
+// leads before that, the damaged log may have records that are lost otherwise.
 func (p *Partition) noteRepaired(previous, next *leadership) {
 	if next.inSync && next.isr > 1 && (previous == nil || !previous.inSync) {
 		p.manager.options.Logs.Repaired(p.topicPartition, p.id.ID)
+	} else if next.leader == p.manager.options.BrokerID && next.isr == 1 {
+		p.manager.options.Logs.KeepReplaced(p.topicPartition, p.id.ID)
 	}
 }

@@ -44,6 +44,17 @@ func (l *Log) Damage() error {
 	return nil
 }
 
+// Offline reports whether a partition's log serves nothing, although its log directory works.
+func (m *Manager) Offline(tp kafka.TopicPartition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l := m.logs[tp]; l != nil {
+		return l.Err() != nil && l.dir().err() == nil
+	}
+	offline, found := m.offline[tp]
+	return found && m.directoryAt(offline.Dir).err() == nil
+}
+
 func (l *Log) reportDamage() {
 	l.suspect.Store(true)
 	if l.env.events.LogDamaged != nil {
@@ -130,21 +141,30 @@ func (m *Manager) sizeOf(folder string) (size int64) {
 
 // Repaired says that the log of a partition has all that the other replicas have: the damaged one before it goes.
 func (m *Manager) Repaired(tp kafka.TopicPartition, id kafka.TopicID) {
+	dir, name := m.takeDamaged(tp, id)
+	if dir == nil {
+		return
+	}
+	if err := m.moveToDeleted(dir.path, newFolder(dir.path, name), tp, 0); err != nil {
+		m.env.logger.Warn("failed to remove the directory of a replaced log; it stays until the next start", "err", err)
+	}
+}
+
+// takeDamaged forgets the folder of a replaced log, and returns where it is; nil if there is none.
+func (m *Manager) takeDamaged(tp kafka.TopicPartition, id kafka.TopicID) (*directory, string) {
 	m.mu.Lock()
 	if len(m.damaged) == 0 {
 		m.mu.Unlock()
-		return
+		return nil, ""
 	}
 	name := asideName(tp, id, damagedFolderSuffix)
 	dir := m.damaged[name]
 	delete(m.damaged, name)
 	m.mu.Unlock()
 	if dir == nil || m.isGone(path.Join(dir.path, name)) {
-		return
+		return nil, ""
 	}
-	if err := m.moveToDeleted(dir.path, newFolder(dir.path, name), tp, 0); err != nil {
-		m.env.logger.Warn("failed to remove the directory of a replaced log; it stays until the next start", "err", err)
-	}
+	return dir, name
 }
 
 // takeUpDamaged remembers the folder of a replaced log, or has it removed if its partition is not here any more.

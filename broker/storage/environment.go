@@ -27,6 +27,7 @@ type environment struct {
 	store     Store
 	syncStore func() error
 	unsynced  atomic.Bool // a checkpoint was saved since syncStore was called last
+	torn      atomic.Bool // recovery has removed an incomplete last batch from a log
 	truncated atomic.Bool // recovery has removed more than a torn last write from a log
 	events    Events
 	logger    *slog.Logger

@@ -26,6 +26,8 @@ type LoadResult struct {
 	// Truncated reports that recovery removed more from a log than a killed process can leave incomplete, at this
 	// start or an earlier one since the last SetBrokerEpoch.
 	Truncated bool
+	// Torn is the same for an incomplete last batch.
+	Torn bool
 }
 
 // loadWorkers is how many logs are opened at once. After an unclean stop each reads its active segment, so this is a
@@ -68,7 +70,7 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 	for _, offline := range m.offline {
 		result.Offline = append(result.Offline, offline)
 	}
-	m.loaded, result.Truncated = true, m.env.truncated.Load()
+	m.loaded, result.Truncated, result.Torn = true, m.env.truncated.Load(), m.env.torn.Load()
 	return result, m.someDirectory()
 }
 
@@ -100,7 +102,13 @@ func (m *loader) loadDirectory(ctx context.Context, dir *directory) (strays []st
 		case name == truncatedMarkerName:
 			m.env.truncated.Store(true)
 			continue
+		case name == tornMarkerName:
+			m.env.torn.Store(true)
+			continue
 		case strings.HasSuffix(name, strayFolderSuffix):
+			continue
+		case strings.HasSuffix(name, lostFolderSuffix):
+			m.noteLost(folder)
 			continue
 		case strings.HasSuffix(name, deletedFolderSuffix):
 			group.Go(func() error { return m.env.fs.RemoveAll(folder) })

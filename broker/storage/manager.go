@@ -104,6 +104,7 @@ type Manager struct {
 	moves     map[kafka.TopicIDPartition]*move
 	preferred map[kafka.TopicPartition]*directory // of partitions that are not here
 	damaged   map[string]*directory               // folders of replaced logs, by name
+	lost      []string                            // paths of the directories with lost records
 	parked    map[kafka.TopicIDPartition]*parked
 	loaded    bool
 	closed    bool

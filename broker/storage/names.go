@@ -22,6 +22,7 @@ const (
 	strayFolderSuffix   = "-stray"
 	futureFolderSuffix  = "-future"
 	damagedFolderSuffix = "-damaged" // firn's own
+	lostFolderSuffix    = "-lost" + damagedFolderSuffix
 
 	epochFileName      = "leader-epoch-checkpoint"
 	metadataFileName   = "partition.metadata"
@@ -30,6 +31,7 @@ const (
 	lockFileName       = ".lock"
 
 	truncatedMarkerName = ".firn_truncated"
+	tornMarkerName      = ".firn_torn"
 	firstEpochName      = ".firn_first_epoch"
 
 	offsetDigits      = 20

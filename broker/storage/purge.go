@@ -25,7 +25,7 @@ type Leftover struct {
 type Purge struct {
 	// Below returns the offset below which a directory must have no segment outside a log.
 	Below func(Leftover) int64
-	// Spare is asked before a stray log is deleted, because that may be the only copy of its records.
+	// Spare is asked before a stray or lost log is deleted, because that may be the only copy of its records.
 	Spare func(Leftover) (bool, error)
 }
 
@@ -83,7 +83,7 @@ func (m *Manager) purgeFolder(dir *directory, name string, purge Purge) error {
 			"recover any lost records from it and delete it", err)
 	case !leftover.Unused:
 		return err
-	case strings.HasSuffix(name, strayFolderSuffix):
+	case strings.HasSuffix(name, strayFolderSuffix), strings.HasSuffix(name, lostFolderSuffix):
 		if spared, err := purge.Spare(leftover); spared || err != nil {
 			return errors.Join(err, m.env.fs.SyncDir(folder))
 		}

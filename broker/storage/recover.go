@@ -165,7 +165,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 		} else if gap, err := r.checkBorder(file); err != nil {
 			return err
 		} else if gap {
-			r.log.dir().markTruncated()
+			r.log.dir().markTruncated(false)
 			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not start here")
 			break
 		}
@@ -351,9 +351,7 @@ func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *Corrup
 		if r.end < r.saved.FlushedOffset {
 			return nil, bad
 		}
-		if !isLast || !errors.Is(bad, record.ErrShort) { // a killed process leaves at most an incomplete last batch
-			r.log.dir().markTruncated()
-		}
+		r.log.dir().markTruncated(isLast && errors.Is(bad, record.ErrShort))
 		if err := file.Truncate(bad.Position); err != nil {
 			return nil, fmt.Errorf("truncate %s: %w", file.Name(), err)
 		}

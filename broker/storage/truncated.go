@@ -9,11 +9,15 @@ import (
 // A log that recovery has truncated looks complete at the next start. A marker file keeps the fact until the broker has
 // reported it to the controller, in case the process ends before that.
 
-// markTruncated is called before recovery removes more than a torn last write. A full disk must not keep the log
-// offline, so a failure is only logged.
-func (d *directory) markTruncated() {
-	d.env.truncated.Store(true)
-	file, err := d.env.fs.Create(path.Join(d.path, truncatedMarkerName))
+// markTruncated is called before recovery truncates a log; torn means that it removes only an incomplete last batch. A
+// full disk must not keep the log offline, so a failure is only logged.
+func (d *directory) markTruncated(torn bool) {
+	flag, marker := &d.env.truncated, truncatedMarkerName
+	if torn {
+		flag, marker = &d.env.torn, tornMarkerName
+	}
+	flag.Store(true)
+	file, err := d.env.fs.Create(path.Join(d.path, marker))
 	if err == nil {
 		err = errors.Join(file.Close(), d.env.fs.SyncDir(d.path))
 	}
@@ -24,14 +28,20 @@ func (d *directory) markTruncated() {
 
 // clearTruncated removes the markers. One that remains only makes the controller more cautious after the next kill.
 func (m *Manager) clearTruncated() {
-	if !m.env.truncated.Swap(false) {
-		return
+	if m.env.truncated.Swap(false) {
+		m.removeMarkers(truncatedMarkerName)
 	}
+	if m.env.torn.Swap(false) {
+		m.removeMarkers(tornMarkerName)
+	}
+}
+
+func (m *Manager) removeMarkers(name string) {
 	for _, dir := range m.dirs {
 		if dir.err() != nil {
 			continue
 		}
-		if err := m.env.fs.Remove(path.Join(dir.path, truncatedMarkerName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := m.env.fs.Remove(path.Join(dir.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			m.env.logger.Warn("failed to remove the marker of a truncated log", "directory", dir.path, "err", err)
 		}
 	}

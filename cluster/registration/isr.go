@@ -69,6 +69,7 @@ func (r *Registrar) ChangeISR(
 	result, err := r.ask(ctx, broker, func(img *image.Image) (command.Command, error) {
 		var err error
 		decision, err = controller.ChangeISR(controller.WithLost(img, r.lost), broker, epoch, wishes)
+		r.noteOffline(broker, epoch, decision.Offline)
 		if err != nil || len(decision.Changes) == 0 {
 			return nil, err
 		}

@@ -32,6 +32,7 @@ func NewLink(quorum Quorum, registrar *Registrar) Link {
 	quorum.Serve(rpc.AlterISR, registrar.answerISR)
 	quorum.Serve(rpc.ReportLogEnds, registrar.answerTestify)
 	quorum.Serve(rpc.BrokerStatus, registrar.answerStatus)
+	quorum.Serve(rpc.OfflineLogs, registrar.answerOffline)
 	return Link{quorum: quorum}
 }
 

@@ -74,6 +74,7 @@ type Registrar struct {
 	leader      kafka.BrokerID // of the quorum
 	predecessor kafka.BrokerID // who led before
 	unsettled   unsettled
+	offline     map[replica]offlineReport
 	// arrived is when heartbeats have come that the sessions may not know of. A decision waits for the metadata disks,
 	// and a slow disk must not look like the silence of all brokers.
 	arrived  map[kafka.BrokerID]int64
@@ -98,6 +99,7 @@ func NewRegistrar(options RegistrarOptions) *Registrar {
 		options: options, begun: time.Now(), requests: make(chan request), wake: make(chan struct{}, 1),
 		look: make(chan struct{}, 1), recheck: make(chan struct{}, 1), metrics: newFailOverMetrics(options.Registerer),
 		leader: kafka.NoBroker, predecessor: kafka.NoBroker, arrived: map[kafka.BrokerID]int64{},
+		offline: map[replica]offlineReport{},
 	}
 }
 
@@ -305,14 +307,15 @@ func (r *Registrar) settle() []command.Command {
 	if len(changes) == 0 {
 		changes = controller.Reassign(img, r.sessions, only...)
 	}
+	offline := r.offlineLogs(img)
 	for _, topic := range r.options.Recalled {
 		if len(changes) == 0 {
-			changes = controller.FollowLost(img, topic)
+			changes = offline.FollowLost(img, topic)
 		}
 	}
 	if len(changes) == 0 && r.options.Unclean != nil {
 		allowed := func(topic image.Heading) bool { return r.options.Unclean(img, topic) }
-		changes = controller.FollowUnclean(img, r.sessions, allowed, only...)
+		changes = offline.FollowUnclean(img, r.sessions, allowed, only...)
 		if len(changes) > 0 {
 			r.options.Logger.Warn("elected leaders for partitions whose records are lost, as unclean.leader.election.enable "+
 				"allows",

@@ -3,6 +3,7 @@ package registration
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
@@ -97,7 +98,23 @@ func (r *Registrar) Testify(ctx context.Context, broker kafka.BrokerID, epoch in
 		}
 		r.options.Logger.Warn("elected the replica with the longest log after an unclean shutdown of the in-sync replicas",
 			"partitions", len(changes))
+		if absent := absentWitnesses(img, changes); len(absent) > 0 {
+			r.options.Logger.Warn("elected leaders without comparing the logs of absent brokers: if the volumes of the "+
+				"others were remounted, the last second of acknowledged records may be lost", "absent", absent)
+		}
 		return command.ChangePartitions{Changes: changes}, nil
 	})
 	return err
+}
+
+// absentWitnesses returns the fenced brokers that the elections have not waited for.
+func absentWitnesses(img *image.Image, elections []command.PartitionChange) (absent []kafka.BrokerID) {
+	for i := range elections {
+		for _, id := range elections[i].Witnesses {
+			if _, alive := img.Alive(id); !alive && !slices.Contains(absent, id) {
+				absent = append(absent, id)
+			}
+		}
+	}
+	return absent
 }

@@ -122,7 +122,6 @@ func (c *committedRange) expectOn(a *actor, p sampled, r seenReplica) {
 	case p.Epoch > c.endEpoch && a.lossPermitted(p.id, max(r.End, remoteEnd), c.endSince):
 		a.reach(allowedLoss, 1)
 		c.end, c.firstEpoch = 0, p.Epoch
-	case a.endsAtLookalike(p.id, r):
 	default:
 		a.failf("%v had high watermark %d in epoch %d, but relies on %v", p.placed, c.end, c.endEpoch, r)
 	}

@@ -137,7 +137,8 @@ func (a *actor) healthIsWell() error {
 		}
 		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
 			// The operator's reassignments ignore racks.
-			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" && !a.migration.explains(finding) {
+			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" && !a.migration.explains(finding) &&
+				!a.reportsPermittedLoss(finding) {
 				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
 			}
 		}
@@ -146,6 +147,15 @@ func (a *actor) healthIsWell() error {
 		}
 	}
 	return nil
+}
+
+// reportsPermittedLoss reports whether a finding is about lost records of topics that were allowed to lose some.
+func (a *actor) reportsPermittedLoss(finding view.HealthFinding) bool {
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	return finding.Check == "records_lost" && !slices.ContainsFunc(finding.Topics, func(topic string) bool {
+		return !slices.ContainsFunc(a.model.historiesOf(topic), func(h *history) bool { return len(h.excuses) > 0 })
+	})
 }
 
 func TestALeaderThatReturnsForAMomentEndsAStall(t *testing.T) {

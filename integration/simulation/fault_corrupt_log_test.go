@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -29,9 +28,6 @@ func corruptLog(e *episode) {
 			if len(data) > inFirstBatch {
 				at := oneOf(e.random, inFirstBatch, len(data)-1)
 				e.tracef("byte %d of %s on %v is corrupt", at, name, n)
-				if loss != machine.LoseNothing {
-					e.noteTornLookalike(n, path.Base(directory), offsetsFrom(data, at))
-				}
 				e.flipByte(n, name, at)
 				e.keepBackup(directory, func() { e.flipByte(n, name, at) })
 			}
@@ -39,20 +35,6 @@ func corruptLog(e *episode) {
 		e.pause()
 		n.start()
 	})
-}
-
-// offsetsFrom returns the offsets of a segment from the batch on that has a position.
-func offsetsFrom(segment []byte, position int) (offsets offsetRange) {
-	for rest := segment; ; {
-		batch, next, err := record.Next(rest)
-		if err != nil {
-			return offsets
-		}
-		if len(segment)-len(rest) <= position {
-			offsets.from = batch.BaseOffset()
-		}
-		offsets.to, rest = batch.NextOffset(), next
-	}
 }
 
 func (e *episode) flipByte(n *node, name string, at int) {

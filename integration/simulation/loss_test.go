@@ -19,7 +19,6 @@ type lossHistory struct {
 	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
 	flushed      map[kafka.BrokerID]int64   // as last sampled
 	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
-	lookalikes   []tornLookalike
 	unflushed    unflushedCommits
 
 	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
@@ -112,52 +111,6 @@ func (a *actor) noteDamage(kind lossKind, n *node) {
 			a.tracef("%v may lose the records from offset %d on", h.name, from)
 		}
 	}
-}
-
-// offsetRange is half-open.
-type offsetRange struct{ from, to int64 }
-
-// tornLookalike is corruption at the end of a log, which recovery after a power loss may take for an unflushed write.
-type tornLookalike struct {
-	broker kafka.BrokerID
-	offsetRange
-	refetched bool // the replica has flushed those offsets again
-}
-
-// noteTornLookalike tells the model of such corruption. It matters only where the cluster relies on the replica's
-// flushes: its disk has then lost what it reported as flushed, and nobody can notice.
-func (a *actor) noteTornLookalike(n *node, partition string, offsets offsetRange) {
-	m := &a.model
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, h := range m.histories {
-		if h.name.String() == partition && flushesBeforeCommit(m.newest, h.id, n.brokerID()) {
-			if !h.compacted.IsZero() { // a follower that lacks committed records truncates to its saved high watermark
-				offsets.from = 0
-			}
-			h.lookalikes = append(h.lookalikes, tornLookalike{broker: n.brokerID(), offsetRange: offsets})
-			a.tracef("%v may lose the records from offset %d on if %v leads next", h.name, offsets.from, n)
-		}
-	}
-}
-
-// followLookalikes notices the election of a replica that has not fetched such records again.
-func (h *history) followLookalikes(before *image.Partition) {
-	for _, l := range h.lookalikes {
-		elected := h.spec.Epoch > before.Epoch && h.spec.Leader == l.broker
-		if unseen := h.spec.Epoch > before.Epoch+1; !l.refetched && (elected || unseen) {
-			h.permitLoss(l.from, h.spec.Epoch-1)
-		}
-	}
-}
-
-// endsAtLookalike reports whether a replica's log may have been truncated at such corruption.
-func (s *simulation) endsAtLookalike(id kafka.TopicIDPartition, r seenReplica) bool {
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	return slices.ContainsFunc(s.model.historyByID[id].lookalikes, func(l tornLookalike) bool {
-		return l.broker == r.broker() && r.End < l.to && r.End >= l.from
-	})
 }
 
 // flushesBeforeCommit reports whether the flush policy has a replica keep all committed records in a power loss.
@@ -272,7 +225,6 @@ func (h *history) followLeadership(before *image.Partition) {
 		}
 		h.followComparison(before)
 	}
-	h.followLookalikes(before)
 	h.followRemoval(before)
 	for id, d := range h.damaged {
 		inSync := slices.Contains(spec.ISR, id)
@@ -322,11 +274,6 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica, s
 		}
 		if r.Err == nil && r.Leader == id && h.spec.Leader == id {
 			h.unflushed.sample(r.HighWatermark, flushesBeforeCommit(h.model.newest, h.id, id))
-		}
-	}
-	for i, l := range h.lookalikes {
-		if r, sampled := replicas[l.broker]; sampled && r.Err == nil && r.Flushed >= l.to {
-			h.lookalikes[i].refetched = true
 		}
 	}
 	h.noteLeaderOf(oldest)

@@ -184,10 +184,12 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 	return slices.Sorted(slices.Values(names))
 }
 
-// mayHoldLostRecords reports whether a directory is a corrupt log of a partition that was allowed to lose records.
+// mayHoldLostRecords reports whether a directory has lost records of a partition that was allowed to lose some.
 func (a *actor) mayHoldLostRecords(name string) bool {
-	return strings.HasSuffix(name, "-damaged") && slices.ContainsFunc(a.placements(), func(p placement) bool {
-		return strings.HasPrefix(name, p.name.String()+".") && a.mayHaveLost(p.name.Topic, p.name.Partition)
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	return strings.HasSuffix(name, "-lost-damaged") && slices.ContainsFunc(a.model.histories, func(h *history) bool {
+		return strings.HasPrefix(name, h.name.String()+".") && len(h.excuses) > 0
 	})
 }
 

@@ -30,7 +30,7 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 	e.repair(n, func(p placement) bool {
 		was, existed := before.Partition(p.name)
 		return !existed || !was.CanSpare(n.brokerID()) ||
-			p.Leader == n.brokerID() && e.has("reassignments") ||
+			(p.Leader == n.brokerID() || slices.Contains(p.Witnesses, n.brokerID())) && e.has("reassignments") ||
 			slices.ContainsFunc(e.conditions(), func(c condition) bool {
 				own := c.node == n && (c.kind == diskFailed || c.kind == nodeDown)
 				return !own && c.kind != bucketAway && c.kind != clockStepped &&
@@ -95,8 +95,8 @@ func (e *episode) damagedLeaders(n *node) []placement {
 	})
 }
 
-// putBack does what docs/guides/troubleshooting.md says about a damaged log that is the last in-sync replica, which firn never
-// gives up: it stops the node, restores the files, and starts the node.
+// putBack does what docs/guides/troubleshooting.md says about a last in-sync replica that leads with a damaged
+// log: it stops the node, restores the files, and starts the node.
 func (e *episode) putBack(n *node, wanted func(placement) bool) {
 	last := slices.DeleteFunc(e.damagedLeaders(n), func(p placement) bool {
 		return p.CanSpare(n.brokerID()) || !wanted(p)

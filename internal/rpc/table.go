@@ -11,6 +11,7 @@ const (
 	BrokerStatus     Kind = 'S' // a broker's own health and its unreachable peers; needs feature level 2
 	AlterISR         Kind = 'I' // a leader requests ISR changes
 	ReportLogEnds    Kind = 'T' // a restarted replica reports its log ends for an election
+	OfflineLogs      Kind = 'Z' // the replicas that an unclean election must avoid; needs feature level 9
 	DescribeQuorum   Kind = 'Q' // the state of the metadata quorum
 	Forward          Kind = 'F' // a client's request that the controller must serve
 	Checkpoint       Kind = 'C' // a broker's part of the next checkpoint
@@ -81,6 +82,7 @@ func Table() []Spec {
 		{BrokerStatus, "BrokerStatus", ToController, Binary, "1f846b96"},
 		{AlterISR, "AlterISR", ToController, Binary, "49a8531e"},
 		{ReportLogEnds, "ReportLogEnds", ToController, Binary, "49a8531e"},
+		{OfflineLogs, "OfflineLogs", ToController, Binary, ""},
 		{DescribeQuorum, "DescribeQuorum", ToController, Binary, "49a8531e"},
 		{Forward, "Forward", ToController, Binary, "49a8531e"},
 		{Checkpoint, "Checkpoint", ToController, Binary, "49a8531e"},

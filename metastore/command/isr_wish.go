@@ -17,6 +17,17 @@ type ISRWish struct {
 	ISR            []ISRMember // none: who asks cannot use its log and wants out, whatever the epochs are
 }
 
+// Resignation is the request of a replica that cannot use its log. Offline means that the log serves nothing at all.
+func Resignation(partition kafka.TopicIDPartition, offline bool) ISRWish {
+	if offline {
+		return ISRWish{Partition: partition, LeaderEpoch: kafka.NoLeaderEpoch} // older controllers ignore the epoch
+	}
+	return ISRWish{Partition: partition}
+}
+
+// Offline reports whether the request is the resignation of a replica whose log is offline.
+func (w *ISRWish) Offline() bool { return len(w.ISR) == 0 && w.LeaderEpoch == kafka.NoLeaderEpoch }
+
 // ISRMember is a replica that the leader has seen in sync.
 type ISRMember struct {
 	ID kafka.BrokerID

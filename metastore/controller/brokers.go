@@ -20,14 +20,22 @@ type Registration struct {
 	// Boot and Flush are as in image.Broker.
 	Boot  kafka.UUID
 	Flush command.Flush
-	// LeftIn is the epoch of the registration in which the broker has stopped in order, else −1 or Truncated.
+	// LeftIn is the epoch of the registration in which the broker has stopped in order, else −1, Truncated or Torn.
 	LeftIn int64
 	// UpToDate: the broker's image has all that is committed, as on the controller's own node. It may serve at once.
 	UpToDate bool
 }
 
-// Truncated as LeftIn reports an unclean shutdown after which recovery removed more than a torn last write from a log.
-const Truncated = -2
+// The values of LeftIn after an unclean shutdown from which recovery had to truncate a log. A controller that does not
+// know one takes it for −1.
+const (
+	// Truncated reports that recovery removed more than an incomplete last batch.
+	Truncated = -2
+	// Torn reports that it removed only what looks like one. A corrupt length field looks the same.
+	Torn = -3
+)
+
+func (r Registration) truncated() bool { return r.LeftIn == Truncated || r.LeftIn == Torn }
 
 // Alone is the registration of a node that nobody has joined, in the form that every release reads.
 func (r Registration) Alone() command.RegisterBroker {
@@ -62,8 +70,8 @@ func Admit(img *image.Image, sessions *Sessions, now int64, r Registration) (com
 	}
 	sessions.Hear(r.ID, now)
 	shown := evidenceOf(before, &r)
-	sessions.starting[r.ID] = admitted.Fenced && shown >= sameBoot
-	admitted.Changes = followBroker(img, sessions, broker, shown)
+	sessions.starting[r.ID] = admitted.Fenced && shown >= likely
+	admitted.Changes = followBroker(img, sessions, broker, shown, r.truncated())
 	if known && (rackOf(before) != rackOf(&image.Broker{Rack: r.Rack}) || before.Flush != image.Flush(r.Flush)) {
 		admitted.Changes = announce(img, sessions, r.ID, admitted.Changes)
 	}
@@ -150,6 +158,6 @@ func ChangeState(
 	changed := *broker
 	changed.Fenced, changed.Stopping = next.Fenced, next.Stopping
 	return command.ChangeBroker{
-		ID: broker.ID, Epoch: broker.Epoch, State: next, Changes: followBroker(img, sessions, &changed, proven),
+		ID: broker.ID, Epoch: broker.Epoch, State: next, Changes: followBroker(img, sessions, &changed, proven, false),
 	}
 }

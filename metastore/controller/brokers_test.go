@@ -41,6 +41,7 @@ type play struct {
 	now      int64
 
 	testimonies Testimonies
+	offline     OfflineLogs
 }
 
 func (p *play) number(name string, otherwise int64) int64 {
@@ -139,13 +140,14 @@ func (p *play) step() {
 	case "elect":
 		topic, _ := p.img.Topic(p.text("topic"))
 		p.apply(command.ChangePartitions{
-			Changes: Placement{}.ElectUnclean(p.img, []kafka.TopicIDPartition{{ID: topic.ID}}),
+			Changes: p.offline.ElectUnclean(p.img, []kafka.TopicIDPartition{{ID: topic.ID}}),
 		})
 	case "lost":
-		p.apply(command.ChangePartitions{Changes: FollowLost(p.img, p.text("topic"))})
+		p.apply(command.ChangePartitions{Changes: p.offline.FollowLost(p.img, p.text("topic"))})
 	case "allow":
 		p.apply(command.ChangePartitions{
-			Changes: FollowUnclean(p.img, p.sessions, func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
+			Changes: p.offline.FollowUnclean(p.img, p.sessions,
+				func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
 		})
 	case "feature":
 		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0)))
@@ -165,6 +167,9 @@ func (p *play) registration(id kafka.BrokerID) Registration {
 	}
 	if p.d.HasArg("truncated") {
 		r.LeftIn = Truncated
+	}
+	if p.d.HasArg("torn") {
+		r.LeftIn = Torn
 	}
 	if p.d.HasArg("flush") {
 		r.Flush = command.Flush(p.number("flush", 0))

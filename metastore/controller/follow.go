@@ -16,6 +16,8 @@ type situation struct {
 	// doubtful is a broker whose logs may lack something; kafka.NoBroker if there is none.
 	doubtful kafka.BrokerID
 	evidence evidence // of the doubtful broker
+	// truncated reports that the doubtful broker has truncated a log at startup.
+	truncated bool
 }
 
 // Follow decides about every partition whose leader or in-sync replicas do not fit the brokers as they are: after an
@@ -27,13 +29,13 @@ func Follow(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition
 }
 
 // followBroker decides about the partitions of one broker, which is about to be as given, with the evidence that its
-// logs are complete.
+// logs are complete, and whether it has truncated one.
 func followBroker(
-	img *image.Image, sessions *Sessions, broker *image.Broker, shown evidence,
+	img *image.Image, sessions *Sessions, broker *image.Broker, shown evidence, truncated bool,
 ) []command.PartitionChange {
 	s := &situation{Image: img.WithBroker(broker), sessions: sessions, doubtful: kafka.NoBroker, evidence: shown}
 	if shown != proven {
-		s.doubtful = broker.ID
+		s.doubtful, s.truncated = broker.ID, truncated
 	}
 	return s.follow(nil, func(p *image.Partition) bool { return slices.Contains(p.Replicas, broker.ID) })
 }

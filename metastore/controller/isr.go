@@ -12,7 +12,9 @@ import (
 
 // ISRDecision is what the controller makes of a leader's wishes.
 type ISRDecision struct {
-	Changes  []command.PartitionChange
+	Changes []command.PartitionChange
+	// Offline are the partitions that have no leader after the changes, and whose log on this broker is offline.
+	Offline  []kafka.TopicIDPartition
 	wishes   []int   // the number of the wish behind each change
 	refusals []error // of each wish
 }
@@ -27,6 +29,12 @@ func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, wishes []co
 	decision := ISRDecision{refusals: make([]error, len(wishes))}
 	for i := range wishes {
 		change, err := grant(img, broker, &wishes[i])
+		if p, found := img.PartitionByID(wishes[i].Partition); found && wishes[i].Offline() && strands(p, registered) {
+			decision.Offline = append(decision.Offline, wishes[i].Partition)
+			if err != nil {
+				change, err = stepDown(p, wishes[i].Partition)
+			}
+		}
 		if err != nil {
 			decision.refusals[i] = err
 			continue

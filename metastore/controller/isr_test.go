@@ -30,6 +30,9 @@ func (p *play) wish(broker kafka.BrokerID) {
 				wish.ISR = append(wish.ISR, p.member(field))
 			}
 		}
+		if p.d.HasArg("offline") {
+			wish = command.Resignation(wish.Partition, true)
+		}
 		wishes = append(wishes, wish)
 	}
 	registered, _ := p.img.Broker(broker)
@@ -37,6 +40,9 @@ func (p *play) wish(broker kafka.BrokerID) {
 	if err != nil {
 		p.refuse(err)
 		return
+	}
+	for _, tp := range decision.Offline {
+		p.offline = OfflineLogs{tp: append(p.offline[tp], broker)}
 	}
 	p.apply(command.ChangePartitions{Changes: decision.Changes})
 	for i, err := range decision.Results(nil) {

@@ -68,6 +68,30 @@ func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) 
 	return change, nil
 }
 
+// strands reports whether no other replica can lead a partition while its log on a broker is offline.
+func strands(p *image.Partition, broker *image.Broker) bool {
+	return len(p.Replicas) > 1 && slices.Contains(p.Replicas, broker.ID) && broker.Serves(p.Directory(broker.ID)) &&
+		(p.Leader == kafka.NoBroker || p.Leader == broker.ID && !p.CanSpare(broker.ID))
+}
+
+// stepDown takes the leadership from the last in-sync replica, whose log is offline. It stays a witness, so it leads
+// again once it reports a log.
+func stepDown(p *image.Partition, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
+	if p.Leader == kafka.NoBroker {
+		return command.PartitionChange{}, fmt.Errorf("%s has no leader from which its offline log could be re-replicated: %w",
+			tp, kafka.LeaderNotAvailable)
+	}
+	return command.PartitionChange{
+		Partition: tp, PartitionEpoch: p.PartitionEpoch, Leader: kafka.NoBroker, LeaderEpoch: p.Epoch + 1,
+		Witnesses: union(p.Witnesses, p.ISR),
+	}, nil
+}
+
+// steppedDown reports whether the metadata shows that a replica is the one of stepDown.
+func steppedDown(p *image.Partition, id kafka.BrokerID) bool {
+	return !p.CountsOn(id) && slices.Equal(p.Witnesses, []kafka.BrokerID{id})
+}
+
 // without is a partition of which a replica is neither in sync nor eligible.
 func without(p *image.Partition, replica kafka.BrokerID) *image.Partition {
 	left := *p

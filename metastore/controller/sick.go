@@ -222,6 +222,7 @@ func setSickness(img *image.Image, sessions *Sessions, broker *image.Broker, nex
 	changed.Sickness = next
 	sessions.sickened = img.Index + 1
 	return command.SetSickness{
-		ID: broker.ID, Epoch: broker.Epoch, Sickness: uint8(next), Changes: followBroker(img, sessions, &changed, proven),
+		ID: broker.ID, Epoch: broker.Epoch, Sickness: uint8(next),
+		Changes: followBroker(img, sessions, &changed, proven, false),
 	}
 }

@@ -12,8 +12,16 @@ import (
 // unclean.leader.election.enable. It takes a replica that is behind; else one whose log directory is lost. That one
 // begins anew in another directory of its broker, behind what the bucket has.
 
-// ElectUnclean decides about partitions that nobody leads. Those that still nobody can lead are left out.
+// OfflineLogs lists the brokers whose log of a partition without a leader is offline. No unclean election chooses them.
+type OfflineLogs map[kafka.TopicIDPartition][]kafka.BrokerID
+
+// ElectUnclean is OfflineLogs.ElectUnclean without reports of brokers.
 func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
+	return OfflineLogs(nil).ElectUnclean(img, wanted)
+}
+
+// ElectUnclean decides about partitions that nobody leads. Those that still nobody can lead are left out.
+func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
 	if img.Alone() {
 		return nil // a single node never gives up a log, and at level 0 could not store that
 	}
@@ -27,7 +35,7 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 		}
 		change, changed := s.decide(p)
 		if !changed || change.Leader == kafka.NoBroker {
-			leader := uncleanLeader(img, p)
+			leader := uncleanLeader(img, p, o[tp])
 			if leader == kafka.NoBroker {
 				continue
 			}
@@ -45,23 +53,23 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 }
 
 // FollowUnclean is ElectUnclean for all partitions of the topics that allow it. Follow comes first.
-func FollowUnclean(
+func (o OfflineLogs) FollowUnclean(
 	img *image.Image, sessions *Sessions, allowed func(image.Heading) bool, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
 	var wanted []kafka.TopicIDPartition
 	allowed = onceForEach(allowed)
 	for topic, p := range among(img, only) {
-		if p.Leader == kafka.NoBroker && uncleanLeader(img, p.Partition) != kafka.NoBroker &&
-			!witnessed(img, sessions, p.Partition) && allowed(topic) {
+		if p.Leader == kafka.NoBroker && uncleanLeader(img, p.Partition, o[p.ID]) != kafka.NoBroker &&
+			!witnessed(img, sessions, p.Partition, o[p.ID]) && allowed(topic) {
 			wanted = append(wanted, p.ID)
 		}
 	}
-	return Placement{}.ElectUnclean(img, wanted)
+	return o.ElectUnclean(img, wanted)
 }
 
 // FollowLost is ElectUnclean for the partitions of a topic whose last replicas in sync are back without what they had.
 // It waits for those that are away or have their logs, eligible ones and witnesses too: they may have everything.
-func FollowLost(img *image.Image, name string) []command.PartitionChange {
+func (o OfflineLogs) FollowLost(img *image.Image, name string) []command.PartitionChange {
 	topic, found := img.Topic(name)
 	if !found {
 		return nil
@@ -78,12 +86,12 @@ func FollowLost(img *image.Image, name string) []command.PartitionChange {
 			wanted = append(wanted, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
 		}
 	}
-	return Placement{}.ElectUnclean(img, wanted)
+	return o.ElectUnclean(img, wanted)
 }
 
 // witnessed tells whether enough witnesses of a partition are there: the best of them is about to be elected.
-func witnessed(img *image.Image, sessions *Sessions, p *image.Partition) bool {
-	return enough(p, slices.DeleteFunc(slices.Clone(p.Witnesses), func(id kafka.BrokerID) bool {
+func witnessed(img *image.Image, sessions *Sessions, p *image.Partition, offline []kafka.BrokerID) bool {
+	return enough(p, slices.DeleteFunc(except(p.Witnesses, offline), func(id kafka.BrokerID) bool {
 		serves, stays := standing(img, p, id)
 		return (!serves || !stays) && (!slices.Contains(p.Restarted, id) || !sessions.starts(id))
 	}))
@@ -91,14 +99,16 @@ func witnessed(img *image.Image, sessions *Sessions, p *image.Partition) bool {
 
 // uncleanLeader is the first replica that has a log, or else the first that can begin one. Restarted replicas that
 // missed no commit come first, then the other witnesses, and those last that are just being added.
-func uncleanLeader(img *image.Image, p *image.Partition) kafka.BrokerID {
+func uncleanLeader(img *image.Image, p *image.Partition, offline []kafka.BrokerID) kafka.BrokerID {
 	begins := kafka.NoBroker
 	for _, id := range slices.Concat(common(p.Restarted, union(p.ISR, p.Eligible)), p.Witnesses, p.Original(), p.Adding) {
 		broker, alive := img.Alive(id)
 		switch {
 		case !alive || broker.Stopping:
 		case broker.Serves(p.Directory(id)):
-			return id
+			if !slices.Contains(offline, id) && !steppedDown(p, id) {
+				return id
+			}
 		case begins == kafka.NoBroker:
 			begins = id
 		}

@@ -17,33 +17,30 @@ import (
 type evidence uint8
 
 const (
-	// corrupt: a log has lost records although the operating system kept running. Even a flush proves nothing then.
-	corrupt evidence = iota
-	// rebooted: unflushed writes may be lost.
-	rebooted
-	// sameBoot: the process was killed and lost nothing, or a volume was remounted and dropped its unflushed writes. The
-	// two cannot be told apart, so one such replica never makes others truncate.
-	sameBoot
+	// incomplete: writes may be lost, as after a reboot, or are lost although the operating system kept running.
+	incomplete evidence = iota
+	// likely: nothing acknowledged is lost unless the disk has failed too. A killed process cannot be told from a
+	// remounted volume, nor a torn write from a corrupt one, so one such replica never makes others truncate.
+	likely
 	// proven: the process is still running, shut down cleanly, or flushes everything that it acknowledges.
 	proven
 )
 
 func evidenceOf(before *image.Broker, r *Registration) evidence {
 	if before == nil {
-		return rebooted
+		return incomplete
 	}
 	running := !r.Boot.IsZero() && r.Boot == before.Boot
+	flushes := r.Flush == command.FlushAlways && before.Flush == image.Flush(command.FlushAlways)
 	switch {
-	case r.Incarnation == before.Incarnation, r.LeftIn == before.Epoch:
+	case r.Incarnation == before.Incarnation, r.LeftIn == before.Epoch, flushes && !r.truncated():
 		return proven
-	case running && r.LeftIn == Truncated:
-		return corrupt
-	case r.Flush == command.FlushAlways && before.Flush == image.Flush(command.FlushAlways):
-		return proven
-	case running:
-		return sameBoot
+	case running && r.LeftIn == Truncated: // a kill never leaves such a log
+		return incomplete
+	case running, flushes:
+		return likely
 	}
-	return rebooted
+	return incomplete
 }
 
 // withoutStaleMarks returns a partition in which no in-sync replica of a leader is marked as restarted. A controller of
@@ -65,13 +62,13 @@ func (s *situation) withdraw(p *image.Partition) *image.Partition {
 		return p
 	}
 	witnesses, marked := s.witnesses(p), slices.Contains(p.Restarted, id)
-	if s.evidence == corrupt {
+	if s.truncated { // its flushes prove nothing
 		witnesses = union(witnesses, p.ISR, p.Eligible)
 	}
 	switch {
 	case !p.CountsOn(id) && !slices.Contains(witnesses, id), slices.Equal(witnesses, []kafka.BrokerID{id}):
 		return p
-	case s.evidence == sameBoot:
+	case s.evidence == likely:
 		next := *p
 		next.Restarted = union(common(p.Restarted, witnesses), []kafka.BrokerID{id})
 		return &next
@@ -87,9 +84,9 @@ func (s *situation) withdraw(p *image.Partition) *image.Partition {
 func (s *situation) witnessesAfter(before, p *image.Partition) []kafka.BrokerID {
 	witnesses := s.witnesses(before)
 	switch {
-	case p != before && s.evidence == corrupt, vouched(p, p.Restarted):
+	case p != before && s.truncated, vouched(p, p.Restarted):
 		return union(witnesses, before.ISR, before.Eligible)
-	case s.evidence == sameBoot && slices.Contains(p.Restarted, s.doubtful):
+	case s.evidence == likely && slices.Contains(p.Restarted, s.doubtful):
 		return union(witnesses, []kafka.BrokerID{s.doubtful})
 	}
 	return witnesses

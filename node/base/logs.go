@@ -25,7 +25,7 @@ type Base struct {
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // of all parts
 	Disks *Disks        // nil on a node that nobody can join
-	// leftIn is the broker epoch of the last stop if that was a clean one, else −1 or controller.Truncated.
+	// leftIn is the broker epoch of the last stop if that was a clean one, else as in controller.Registration.
 	leftIn int64
 }
 
@@ -82,6 +82,8 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	b.Logs, b.leftIn = logs, loaded.LeftIn
 	if loaded.Truncated {
 		b.leftIn = controller.Truncated
+	} else if loaded.Torn {
+		b.leftIn = controller.Torn
 	}
 	for _, stray := range loaded.Strays {
 		logger.Warn("renamed a directory that no partition uses; delete it if you do not need it", "directory", stray)

@@ -1,0 +1,160 @@
+package storage
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Committed records that the elected leader lacks may have no other copy. They are kept in a directory beside the log,
+// which only the operator or an erasure deletes.
+
+// LostRecords is such a directory.
+type LostRecords struct {
+	Topic string // a long name may be shortened
+	Path  string
+}
+
+// Lost returns the directories with lost records that still exist, ordered by path.
+func (m *Manager) Lost() (all []LostRecords) {
+	m.mu.Lock()
+	folders := slices.Sorted(slices.Values(m.lost))
+	m.mu.Unlock()
+	for _, folder := range folders {
+		name := path.Base(folder)
+		if tp, named := parseFolderName(name[:max(strings.LastIndexByte(name, '.'), 0)]); named && !m.isGone(folder) {
+			all = append(all, LostRecords{Topic: tp.Topic, Path: folder})
+		}
+	}
+	return all
+}
+
+func (m *Manager) noteLost(folder string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !slices.Contains(m.lost, folder) {
+		m.lost = append(m.lost, folder)
+	}
+}
+
+// KeepLost copies the batches of a log from an offset on to a directory of lost records, and returns its path. If the
+// disk has no room for all of them, it keeps the first segments and returns ErrNoSpace too. A retry makes no new copy.
+func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
+	defer l.holdSegments()()
+	dir := l.dir()
+	sum := sha256.Sum256(fmt.Append(nil, l.id, from, l.EndOffset(), l.EpochAt(l.EndOffset()-1)))
+	folder := path.Join(dir.path, asideName(l.topicPartition, kafka.UUID(sum[:len(kafka.UUID{})]), lostFolderSuffix))
+	if m.isFolder(folder) {
+		return folder, m.env.fs.SyncDir(dir.path)
+	}
+	// The next start deletes an incomplete copy.
+	partial := path.Join(dir.path, asideName(l.topicPartition, kafka.NewUUID(), deletedFolderSuffix))
+	err := m.env.fs.MkdirAll(partial)
+	if err == nil {
+		err = writePartitionMetadata(m.env.fs, partial, l.id)
+	}
+	var full error
+	if err == nil {
+		if err = l.copyTail(partial, from); errors.Is(err, ErrNoSpace) {
+			full, err = err, nil
+		}
+	}
+	if err == nil {
+		err = m.env.fs.SyncDir(partial)
+	}
+	if err == nil {
+		err = m.env.fs.Rename(partial, folder)
+	}
+	if err != nil {
+		m.removeLater(partial, 0)
+		if errors.Is(err, syscall.ENOSPC) {
+			return "", ErrNoSpace
+		}
+		return "", storageError(fmt.Sprintf("keep the lost records of %s", l.topicPartition), dir.judge(err))
+	}
+	m.noteLost(folder)
+	if err := m.env.fs.SyncDir(dir.path); err != nil {
+		return "", storageError(fmt.Sprintf("keep the lost records of %s", l.topicPartition), dir.judge(err))
+	}
+	return folder, full
+}
+
+// copyTail needs the right to swap segments.
+func (l *Log) copyTail(folder string, from int64) error {
+	var views []segmentView
+	l.mu.Lock()
+	for at := max(l.segmentIndex(from), 0); at < len(l.segments); at++ {
+		views = append(views, l.viewOf(at))
+	}
+	l.mu.Unlock()
+	for i := range views {
+		if err := l.copySegmentTail(&views[i], folder, from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) copySegmentTail(view *segmentView, folder string, from int64) error {
+	if view.size == 0 {
+		return nil
+	}
+	file, err := l.env.fs.Open(view.segment.path(logSuffix))
+	if errors.Is(err, fs.ErrNotExist) { // a missing segment must not block the truncation
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer file.Close()
+	scan := l.env.bigScan()
+	defer l.env.put(scan)
+	scan.reset(file, 0, view.size)
+	start := int64(0)
+	for view.segment.baseOffset < from { // it stops at corruption too, which is copied as it is
+		header, _, err := scan.next()
+		if err != nil || header.NextOffset() > from {
+			break
+		}
+		start = scan.position
+	}
+	if err := l.dir().room(view.size - start); err != nil {
+		return err
+	}
+	kept, err := l.env.fs.Create(segmentPath(folder, view.segment.baseOffset, logSuffix))
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyBuffer(io.NewOffsetWriter(kept, 0), io.NewSectionReader(file, start, view.size-start),
+		make([]byte, recoveryBufferSize))
+	if err == nil {
+		err = kept.Sync()
+	}
+	return errors.Join(err, kept.Close())
+}
+
+// KeepReplaced turns the corrupt log that a partition's log has replaced, if there is one, into a directory of lost
+// records: the replica leads without having caught up.
+func (m *Manager) KeepReplaced(tp kafka.TopicPartition, id kafka.TopicID) {
+	dir, name := m.takeDamaged(tp, id)
+	if dir == nil {
+		return
+	}
+	folder := path.Join(dir.path, asideName(tp, kafka.NewUUID(), lostFolderSuffix))
+	err := m.env.fs.Rename(path.Join(dir.path, name), folder)
+	if err == nil {
+		m.noteLost(folder)
+		err = m.env.fs.SyncDir(dir.path)
+	}
+	if err != nil {
+		m.env.logger.Warn("failed to rename a replaced log that may hold lost records", "directory",
+			path.Join(dir.path, name), "err", err)
+	}
+}

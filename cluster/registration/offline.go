@@ -1,0 +1,81 @@
+package registration
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// offlineReportLife is how long the report of an offline log counts. Its broker repeats it twice a second while the
+// partition has no leader.
+const offlineReportLife = 5 * time.Second
+
+type replica struct {
+	partition kafka.TopicIDPartition
+	broker    kafka.BrokerID
+}
+
+type offlineReport struct {
+	brokerEpoch int64
+	at          time.Time
+}
+
+// noteOffline takes a broker's report of offline logs. A new one may allow an unclean election.
+func (r *Registrar) noteOffline(broker kafka.BrokerID, epoch int64, partitions []kafka.TopicIDPartition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, tp := range partitions {
+		key := replica{tp, broker}
+		if before := r.offline[key]; before.brokerEpoch != epoch || time.Since(before.at) >= offlineReportLife {
+			r.unsettled.name(tp)
+		}
+		r.offline[key] = offlineReport{brokerEpoch: epoch, at: time.Now()}
+	}
+}
+
+// offlineLogs returns the reports that still count, and forgets the others.
+func (r *Registrar) offlineLogs(img *image.Image) controller.OfflineLogs {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	logs := controller.OfflineLogs{}
+	for key, report := range r.offline {
+		broker, known := img.Broker(key.broker)
+		if known && broker.Epoch == report.brokerEpoch && time.Since(report.at) < offlineReportLife {
+			logs[key.partition] = append(logs[key.partition], key.broker)
+		} else {
+			delete(r.offline, key)
+		}
+	}
+	return logs
+}
+
+func (r *Registrar) answerOffline(context.Context, kafka.BrokerID, []byte) ([]byte, error) {
+	logs := r.offlineLogs(r.options.Metadata.Image())
+	response := binary.AppendUvarint(nil, uint64(len(logs)))
+	for tp, brokers := range logs {
+		response = command.AppendBrokers(command.AppendPartition(response, tp), brokers)
+	}
+	return response, nil
+}
+
+// OfflineLogs asks the controller which replicas of partitions without a leader have an offline log.
+func OfflineLogs(ctx context.Context, quorum Quorum) (controller.OfflineLogs, error) {
+	response, err := quorum.Ask(ctx, rpc.OfflineLogs, nil)
+	if err != nil {
+		return nil, fmt.Errorf("request the offline logs from the controller: %w", err)
+	}
+	const minBytes = 16 + 2 // topic id, partition and an empty list
+	c, logs := command.NewCursor(response), controller.OfflineLogs{}
+	for range c.Count(minBytes) {
+		tp := c.Partition()
+		logs[tp] = c.Brokers()
+	}
+	return logs, c.Finish()
+}
