@@ -103,9 +103,19 @@ func TestAFailedRestoreAppliesNoUncommittedEntries(t *testing.T) {
 		if _, found := former.store.Image().Topic("uncommitted0"); found {
 			t.Error("the former leader has applied an uncommitted entry")
 		}
-		c.stop(former.id) // raft remembers the end of a replaced log that was longer than the snapshot
+		c.same("committed0", "last")
+	})
+}
+
+func TestAFormerLeaderCatchesUpAfterASnapshotHasReplacedItsLongerLog(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		former, _ := c.leaveBehind(30)
 		c.start(former.id)
 		c.same("committed0", "last")
+		c.create(former.id, "later")
+		c.stop(former.id)
+		c.start(former.id)
+		c.same("committed0", "last", "later")
 	})
 }
 

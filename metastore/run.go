@@ -92,6 +92,7 @@ func (s *Store) serve(
 	parts.Go(func() { s.probeDisk(quorum) })
 	parts.Go(func() { s.yield(quorum) })
 	parts.Go(func() { s.watchLeader(quorum, transport) })
+	parts.Go(func() { s.completeDemotion(quorum, transport) })
 	parts.Go(s.locator.run)
 	parts.Go(func() { s.watchLog(quorum) })
 	defer parts.Wait()

@@ -2,10 +2,12 @@ package metastore
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,6 +110,48 @@ func TestALeaderThatAcceptsNoNewConnectionsIsRemoved(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.create(3-removed, "after")
 	})
+}
+
+// The other voter cannot take over, so the leader demotes itself, and is cut off before it has replicated that.
+func TestTheLeaderOfTwoVotersIsRemovedDespiteTwoFaults(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			inCluster(t, 2, func(t *testing.T, c *cluster) {
+				var changes atomic.Int32
+				log := onDemotion(func() {
+					if changes.Add(1) == 2 {
+						c.cut(1, 2)
+					}
+				})
+				for id := range kafka.BrokerID(2) {
+					c.start(id+1, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+				}
+				c.ready()
+				c.voting(1, 2)
+				time.Sleep(10 * time.Second)
+				removed := c.leader().id
+				_ = c.nodes[removed].store.options.Cluster.Listener.Close()
+				c.removeVoter(removed)
+				time.Sleep(20 * time.Second)
+				if c.votes(removed) != 1 || c.votes(3-removed) != 2 {
+					t.Fatalf("the removed node has %d voters, the other one %d", c.votes(removed), c.votes(3-removed))
+				}
+				if restarts {
+					c.crash(removed)
+					c.start(removed)
+				}
+				c.memory.Disconnect(host(1), host(2))
+				c.heal(1, 2)
+
+				time.Sleep(20 * time.Second)
+				c.voting(3 - removed)
+				c.create(3-removed, "after")
+				if leader := c.leader().id; leader == removed {
+					t.Errorf("node %d leads", leader)
+				}
+			})
+		})
+	}
 }
 
 // The request stands for the delayed TimeoutNow of an earlier leadership transfer.

@@ -46,3 +46,11 @@ func (t *Transport) isLateTransfer(request any) bool {
 		return server.Address == t.LocalAddr() && server.Suffrage != raft.Voter
 	})
 }
+
+// StandWithoutVote makes this node a candidate although its newest configuration gives it no vote. That configuration
+// must not be known as committed: the library ends such a leadership only when it commits it.
+func (t *Transport) StandWithoutVote() error {
+	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	_, err := t.deliver(raft.RPC{Command: request})
+	return err
+}

@@ -16,11 +16,19 @@ import (
 // history is what the local raft has.
 type history struct {
 	raft *raft.Raft
-	log  raft.LogStore
+	log  Log
+}
+
+// Log is the log of the local raft.
+type Log interface {
+	GetLog(index uint64, entry *raft.Log) error
+	LastIndex() (uint64, error)
+	// ConflictAt makes a missing entry look like one of another term, once. The index 0 cancels that.
+	ConflictAt(index uint64)
 }
 
 // SetHistory makes repeated messages harmless from now on.
-func (t *Transport) SetHistory(local *raft.Raft, log raft.LogStore) {
+func (t *Transport) SetHistory(local *raft.Raft, log Log) {
 	t.history.Store(&history{local, log})
 }
 
@@ -33,7 +41,9 @@ func (t *Transport) skipRepeated(rpc raft.RPC) (response any, err error) {
 	}
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		return nil, h.trim(request)
+		err := h.trim(request)
+		h.forgetReplacedLog(request)
+		return nil, err
 	case *raft.InstallSnapshotRequest:
 		if has, err := h.has(request.LastLogIndex, request.LastLogTerm); !has {
 			return nil, err
@@ -80,4 +90,15 @@ func (h *history) trim(request *raft.AppendEntriesRequest) error {
 	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // raft then compares only the entries
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, end+uint64(len(request.Entries)))
 	return nil
+}
+
+// forgetReplacedLog lets raft append after a snapshot that has replaced a longer log. The library deletes that log but
+// remembers its end, and rejects every entry up to there because it cannot read it. A conflict resets that end.
+func (h *history) forgetReplacedLog(request *raft.AppendEntriesRequest) {
+	var first uint64
+	if last, err := h.log.LastIndex(); err == nil && last == 0 && len(request.Entries) > 0 && request.PrevLogEntry == 0 &&
+		request.Entries[0].Index <= h.raft.LastIndex() && request.Term >= h.raft.CurrentTerm() {
+		first = request.Entries[0].Index
+	}
+	h.log.ConflictAt(first)
 }

@@ -68,14 +68,19 @@ func (t *Transport) serve(conn net.Conn) {
 // errBusy says that raft has not taken a message, whose sender has given up by now.
 var errBusy = errors.New("raft is not accepting messages: it may be waiting for its disk")
 
-// hand has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they change its
-// term or role. Raft handles one heartbeat and one other message at a time, so at most two wait without a deadline.
+// hand is deliver for a message that raft may not get.
 func (t *Transport) hand(rpc raft.RPC) (any, error) {
+	if !t.suspended.Load() && t.isLateTransfer(rpc.Command) {
+		return nil, errNoVoter
+	}
+	return t.deliver(rpc)
+}
+
+// deliver has raft answer a message. Heartbeats do not wait for what raft is doing with its disk, unless they change
+// its term or role. Raft handles one heartbeat and one other message at a time, so at most two wait without a deadline.
+func (t *Transport) deliver(rpc raft.RPC) (any, error) {
 	if t.suspended.Load() {
 		return nil, errSuspended
-	}
-	if t.isLateTransfer(rpc.Command) {
-		return nil, errNoVoter
 	}
 	t.handling.Add(1)
 	defer t.handling.Add(-1)

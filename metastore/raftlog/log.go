@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -14,6 +15,8 @@ import (
 type Log struct {
 	db      *state.DB
 	entries *state.Keyspace
+	// conflict is the index of ConflictAt, or 0.
+	conflict atomic.Uint64
 
 	mu      sync.Mutex // guards the fields below
 	first   uint64     // 0 if the log is empty
@@ -80,11 +83,19 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	if err != nil {
 		return fmt.Errorf("read entry %d of the metadata log: %w", index, err)
 	}
+	if value == nil && index != 0 && l.conflict.CompareAndSwap(index, 0) {
+		*entry = raft.Log{Index: index, Type: raft.LogNoop}
+		return nil
+	}
 	if value == nil {
 		return raft.ErrLogNotFound
 	}
 	return parseEntry(index, value, entry)
 }
+
+// ConflictAt makes the next GetLog of a missing entry return one of term 0, which conflicts with every real entry. The
+// index 0 cancels that.
+func (l *Log) ConflictAt(index uint64) { l.conflict.Store(index) }
 
 // StoreLog appends one entry.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -129,7 +140,7 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case min <= l.first && max >= l.last:
+	case l.last == 0, min <= l.first && max >= l.last:
 		l.first, l.last = 0, 0
 	case min <= l.first:
 		l.first = max + 1

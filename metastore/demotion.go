@@ -1,0 +1,54 @@
+package metastore
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/peer"
+)
+
+// The leader of two voters can lose the leadership while only its own log has its demotion. The other voter then needs
+// its vote, and does not get it for a shorter log. So the demoted node has to stand for election until the change is
+// committed (section 4.2.2 of Ongaro's dissertation), which the library does not do.
+
+// completeDemotion runs until the store stops. A sole voter that knows it elects itself between two checks.
+func (s *Store) completeDemotion(running *raft.Raft, transport *peer.Transport) {
+	if s.options.Cluster == nil {
+		return
+	}
+	for before := false; s.pause(raftNotices); {
+		stuck := s.soleVoterHasNoLeader(running) && s.hasUncommittedConfiguration(running)
+		if stuck && before {
+			s.options.Logger.Warn("standing for election to complete a change of the voters that the remaining voter lacks")
+			if err := transport.StandWithoutVote(); err != nil {
+				s.options.Logger.Warn("failed to stand for election", "err", err)
+			}
+		}
+		before = stuck && !before
+	}
+}
+
+// soleVoterHasNoLeader reports whether the only voter is another node, which responds and knows no leader either.
+func (s *Store) soleVoterHasNoLeader(running *raft.Raft) bool {
+	if s.leader() != kafka.NoBroker || running.State() != raft.Follower {
+		return false
+	}
+	voters := s.fellowVoters(running)
+	if own, listed := s.server(running); !listed || own.Suffrage == raft.Voter || len(voters) != 1 {
+		return false
+	}
+	by, said, err := s.greet(s.running, s.addressOf(voters[0].ID))
+	return err == nil && by.Directory == voters[0].Directory && said.leader == kafka.NoBroker
+}
+
+// hasUncommittedConfiguration reports whether the log has a configuration that this node does not know as committed.
+func (s *Store) hasUncommittedConfiguration(running *raft.Raft) bool {
+	committed := max(running.CommitIndex(), s.Latest().Index)
+	var entry raft.Log
+	for _, index := s.logRange(); index > committed && s.log.GetLog(index, &entry) == nil; index-- {
+		if entry.Type == raft.LogConfiguration {
+			return true
+		}
+	}
+	return false
+}
