@@ -53,7 +53,9 @@ func (s *Store) Run(ctx context.Context) error {
 		// Each follower is sent the newest entries, which need not be read for each of them.
 		log, _ = raft.NewLogCache(cachedEntries, s.log) // fails for a size of 0 only
 	}
-	quorum, err := raft.NewRaft(s.raftConfig(leadership), s.machine, log, s.stable.ForRaft(), s.snapshots, transport)
+	defer s.comparisons.dropRequests()
+	fsm := digestingMachine{s.machine, &s.comparisons}
+	quorum, err := raft.NewRaft(s.raftConfig(leadership), fsm, log, s.stable.ForRaft(), s.snapshots, transport)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the metadata quorum: %w", err), transport.Close())
 	}
@@ -93,6 +95,7 @@ func (s *Store) serve(
 	parts.Go(func() { s.yield(quorum) })
 	parts.Go(func() { s.watchLeader(quorum, transport) })
 	parts.Go(func() { s.completeDemotion(quorum, transport) })
+	parts.Go(s.reportDigests)
 	parts.Go(s.locator.run)
 	parts.Go(func() { s.watchLog(quorum) })
 	defer parts.Wait()

@@ -83,6 +83,7 @@ type Store struct {
 	locator     locator
 	newest      newest
 	succession  succession
+	comparisons comparisons
 
 	sick       atomic.Bool   // see SetSick
 	stalled    atomic.Bool   // a write to the metadata disk hangs
@@ -113,15 +114,16 @@ type Store struct {
 // without a log is given one with this node as its only voter. Nothing runs before Run.
 func Open(options Options) (*Store, error) {
 	s := &Store{
-		options:    options,
-		metrics:    newMetrics(options.Registerer),
-		found:      make(map[string]kafka.BrokerID),
-		proposals:  make(chan *proposal),
-		suspension: make(chan struct{}, 1),
-		stopping:   make(chan struct{}),
-		failed:     make(chan error, 1),
-		newest:     newest{asking: make(chan struct{}, 1)},
-		tuning:     options.tuning,
+		options:     options,
+		metrics:     newMetrics(options.Registerer),
+		found:       make(map[string]kafka.BrokerID),
+		proposals:   make(chan *proposal),
+		suspension:  make(chan struct{}, 1),
+		stopping:    make(chan struct{}),
+		failed:      make(chan error, 1),
+		newest:      newest{asking: make(chan struct{}, 1)},
+		tuning:      options.tuning,
+		comparisons: comparisons{requests: make(chan frozenAt, maxComparisons)},
 	}
 	if s.tuning == (tuning{}) {
 		s.tuning = tuningOf(options.Snapshots)

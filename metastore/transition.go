@@ -64,6 +64,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 		return t.applyLink(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
+	case command.RequestDigests, command.ReportDigests:
+		return nil, nil // see digestingMachine
 	default:
 		return t.applyTier(cmd)
 	}

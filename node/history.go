@@ -83,7 +83,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Manifests: h.tier.Manifests(), Store: b.State.Space(state.SpaceVerify),
 		ScrubInterval: tier.ScrubInterval, ScrubDepth: verify.Depth(tier.ScrubDepth),
-		BytesPerSecond: tier.VerifyBytesPerSecond, Heavy: b.Heavy,
+		BytesPerSecond: tier.VerifyBytesPerSecond, Heavy: b.Heavy, Compare: b.Meta.Compare,
 	})
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,

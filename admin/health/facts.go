@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -119,6 +120,8 @@ type Verified struct {
 	Depth int
 	Bad   []Trouble // objects that are missing or damaged
 	Stray int       // objects that belong to nothing
+	// Metadata is the last comparison of the nodes' metadata, or nil.
+	Metadata *command.Comparison `json:",omitempty"`
 }
 
 // Trouble is what is wrong with one topic or group on a node.

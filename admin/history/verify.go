@@ -135,6 +135,12 @@ func (t *Tier) ownVerification() view.Verification {
 		StartedAt: progress.StartedAt, EndedAt: progress.EndedAt, Error: progress.Err,
 		Found: map[string]int64{}, Findings: []view.Finding{},
 	}
+	if compared := progress.Metadata; compared != nil && progress.Compared {
+		shown.Metadata = &view.MetadataComparison{
+			Index: int64(compared.Index), Compared: nodeIDs(compared.Compared), Missing: nodeIDs(compared.Missing),
+			Differing: nodeIDs(compared.Differing), Kinds: append([]string{}, compared.Kinds...),
+		}
+	}
 	for kind, count := range progress.Found {
 		shown.Found[string(kind)] = count
 	}
@@ -145,4 +151,12 @@ func (t *Tier) ownVerification() view.Verification {
 		})
 	}
 	return shown
+}
+
+func nodeIDs(nodes []kafka.BrokerID) []int32 {
+	ids := make([]int32, len(nodes))
+	for i, id := range nodes {
+		ids[i] = int32(id)
+	}
+	return ids
 }

@@ -118,7 +118,7 @@ func (w *Watch) verified() health.Verified {
 	return health.Verified{
 		StartedAt: progress.StartedAt, Depth: slices.Index(verify.Depths(), progress.Depth),
 		Whole: !progress.Running && progress.Err == "" && len(progress.Topics) == 0,
-		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]),
+		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]), Metadata: progress.Metadata,
 	}
 }
 

@@ -22,6 +22,17 @@ type Verification struct {
 	Error      string           `json:"error,omitempty"` // why it cannot continue at the moment, or was stopped
 	// Only in the response to a request whose depth `avoid_reads` has lowered.
 	Avoided *AvoidedReads `json:"avoided,omitempty"`
+	// Only for a verification of all topics, in a cluster of several nodes at feature level 9.
+	Metadata *MetadataComparison `json:"metadata,omitempty"`
+}
+
+// MetadataComparison reports whether the nodes had the same metadata at one index of the metadata log.
+type MetadataComparison struct {
+	Index     int64    `json:"index"`
+	Compared  []int32  `json:"compared"`  // the nodes that reported a hash
+	Missing   []int32  `json:"missing"`   // the nodes that did not
+	Differing []int32  `json:"differing"` // the nodes that disagree with the majority; all if there is none
+	Kinds     []string `json:"kinds"`     // what differs, such as `topics`
 }
 
 // AvoidedReads describes the objects that a verification only lists, because of their storage class.

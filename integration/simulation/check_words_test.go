@@ -29,6 +29,7 @@ func alarms() []alarm {
 		{"failed to open log", diskHarmed},
 		{"failed to compact log", diskHarmed},
 		{"pebble found corrupt data", nil},
+		{"nodes have different metadata", nil},
 		{"topic settings are no longer valid", nil},
 		{"failed to read a checkpoint in the bucket", nil},
 		{"remote segment is corrupt or missing", nil},

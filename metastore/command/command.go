@@ -67,6 +67,8 @@ const (
 	TypeChangeLink          Type = 80
 	TypeFollowLink          Type = 81
 	TypeRaiseLeaderEpochs   Type = 82
+	TypeRequestDigests      Type = 96
+	TypeReportDigests       Type = 97
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -130,6 +132,8 @@ func (t Type) String() string {
 		TypeChangeLink:          "change_link",
 		TypeFollowLink:          "follow_link",
 		TypeRaiseLeaderEpochs:   "raise_leader_epochs",
+		TypeRequestDigests:      "request_digests",
+		TypeReportDigests:       "report_digests",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -248,6 +252,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readLinkBody(kind, c)
 	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
 		return readDeletedBody(kind, c)
+	case TypeRequestDigests, TypeReportDigests:
+		return readDigestBody(kind, c)
 	default:
 		if kind.IsErasure() {
 			return readErasureBody(kind, c)

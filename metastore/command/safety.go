@@ -16,5 +16,6 @@ func SafetyFixes() []SafetyFix {
 			"are not compressed"},
 		{Level9, "a compaction that commits at the moment when a legal hold is set may still remove records"},
 		{Level9, "a delayed request to delete a topic may delete it again after an undo"},
+		{Level9, "nodes with different metadata go unnoticed, and an unclean election can choose a corrupt replica"},
 	}
 }

@@ -82,7 +82,8 @@ func sampleDetailedChanges() []PartitionChange {
 
 // samples has each command at least once.
 func samples() []Command {
-	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(), erasureSamples(), linkSamples())
+	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(),
+		erasureSamples(), linkSamples(), digestSamples())
 }
 
 // baseSamples are the commands of commands.golden, with every field set.

@@ -23,6 +23,9 @@ func tiered(topic *image.Topic) bool {
 
 // verify goes on with the verification under way until it is done.
 func (v *Verifier) verify(ctx context.Context) error {
+	if err := v.compareMetadata(ctx); err != nil {
+		return err
+	}
 	at := v.Progress()
 	todo := v.partitions(at.Request)
 	v.note(func(p *Progress) { p.Partitions, p.Err = len(todo), "" })

@@ -48,7 +48,9 @@ type Options struct {
 	Metadata   Metadata
 	Manifests  *manifest.Manifests
 	Store      Store
-	Heavy      *heavy.Budget // paces decompression; it may be nil
+	// Compare compares the metadata of the nodes. It returns nil if there is nothing to compare, and may be nil.
+	Compare func(context.Context) (*command.Comparison, error)
+	Heavy   *heavy.Budget // paces decompression; it may be nil
 	// ScrubInterval is the time from the end of one verification of everything to the begin of the next; 0: never.
 	ScrubInterval time.Duration
 	ScrubDepth    Depth
@@ -118,6 +120,9 @@ type Progress struct {
 	StartedAt  int64 // Unix ms
 	EndedAt    int64 // Unix ms; 0 while it runs
 	Err        string
+	// Metadata is the last comparison of the nodes' metadata, or nil. Compared says that this verification has made it.
+	Metadata *command.Comparison `json:",omitempty"`
+	Compared bool                `json:",omitempty"`
 
 	// Where it is: what comes before this topic, partition and offset is done.
 
@@ -184,6 +189,7 @@ func (v *Verifier) Stop() {
 // begin needs mu.
 func (v *Verifier) begin(next Progress) {
 	next.Running, next.StartedAt, next.Found = true, time.Now().UnixMilli(), map[Kind]int64{}
+	next.Metadata = v.progress.Metadata // a verification of some topics must not hide a difference
 	v.progress = next
 	v.interrupt()
 }

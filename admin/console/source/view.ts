@@ -1204,6 +1204,15 @@ export type Verification = {
   findings: Finding[];
   error?: string;
   avoided?: (AvoidedReads | null);
+  metadata?: (MetadataComparison | null);
+};
+
+export type MetadataComparison = {
+  index: number;
+  compared: number[];
+  missing: number[];
+  differing: number[];
+  kinds: string[];
 };
 
 export type AvoidedReads = {

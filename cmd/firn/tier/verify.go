@@ -25,7 +25,7 @@ func verifyCommand() *cobra.Command {
 		Long: "Check that every object of the given topics, or of all topics, is in the bucket and not corrupt, and\n" +
 			"report objects that belong to no topic. The broker runs this read-only check in the background, and\n" +
 			"resumes it after a restart. The command waits for the result; if you interrupt it, the check\n" +
-			"continues.",
+			"continues. Without topics, it also checks that all nodes have the same metadata.",
 	}
 	server := cli.AddHTTPFlag(cmd)
 	depths := []string{"listing", "tails", "data"}
@@ -102,6 +102,9 @@ func (v *verification) failure() error {
 	switch {
 	case v.Error != "":
 		return errors.New(v.Error)
+	case v.Metadata != nil && len(v.Metadata.Differing) > 0:
+		return errors.New("the nodes have different metadata: see \"When nodes have different metadata\" in " +
+			"docs/guides/troubleshooting.md")
 	case v.total() > 0:
 		return fmt.Errorf("%s failed verification", cli.Counted(int(v.total()), "object"))
 	}
@@ -113,7 +116,8 @@ func (v *verification) WriteText(w io.Writer) error {
 		_, err := fmt.Fprintln(w, "no verification has run yet")
 		return err
 	}
-	if _, err := fmt.Fprintf(w, "depth %s: %s\n", v.Depth, v.Progress()); err != nil || len(v.Findings) == 0 {
+	_, err := fmt.Fprintf(w, "depth %s: %s\n%s", v.Depth, v.Progress(), describeComparison(v.Metadata))
+	if err != nil || len(v.Findings) == 0 {
 		return err
 	}
 	rows := make([][]string, 0, len(v.Findings))
@@ -122,6 +126,22 @@ func (v *verification) WriteText(w io.Writer) error {
 			cli.Decimal(f.EndOffset), f.Key, f.Detail})
 	}
 	return cli.Table(w, []string{"FINDING", "TOPIC", "PARTITION", "START", "END", "KEY", "DETAIL"}, rows)
+}
+
+// describeComparison returns a line, or nothing if the metadata was not compared.
+func describeComparison(c *view.MetadataComparison) string {
+	if c == nil {
+		return ""
+	}
+	text := "metadata: equal on nodes " + cli.JoinIDs(c.Compared)
+	if len(c.Differing) > 0 {
+		text = fmt.Sprintf("metadata: DIFFERENT on nodes %s (%s); compared: %s", cli.JoinIDs(c.Differing),
+			strings.Join(c.Kinds, ", "), cli.JoinIDs(c.Compared))
+	}
+	if len(c.Missing) > 0 {
+		text += "; did not respond: " + cli.JoinIDs(c.Missing)
+	}
+	return text + "\n"
 }
 
 // garbage is what `tier gc` found.

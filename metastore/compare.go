@@ -1,0 +1,174 @@
+package metastore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/state"
+)
+
+// Raft compares logs by terms only, so it does not notice a node whose state differs. A comparison goes through the
+// log, which reaches every node at the same index: one entry requests digests, and each node appends its own.
+
+const (
+	// maxComparisons bounds the frozen states that wait to be hashed, and the requests whose reports are remembered.
+	maxComparisons = 4
+	// A comparison waits firstDigestPatience for any report. For the others it waits digestPatience, and slowerNodes times
+	// as long as the first took, which grows with the metadata.
+	firstDigestPatience = 30 * time.Minute
+	digestPatience      = 10 * time.Second
+	slowerNodes         = 10
+)
+
+// frozenAt is the state after a RequestDigests.
+type frozenAt struct {
+	index    uint64
+	snapshot *state.Snapshot
+}
+
+// comparisons is what this node has seen of the recent ones.
+type comparisons struct {
+	requests chan frozenAt
+	reported signal
+
+	mu      sync.Mutex // guards the field below; a leaf
+	reports map[uint64]map[kafka.BrokerID][]command.Digest
+}
+
+// digestingMachine is the state machine, and tells the comparisons of their commands.
+type digestingMachine struct {
+	*machine
+	comparisons *comparisons
+}
+
+// ApplyBatch ends a write to the database at each RequestDigests, to freeze the state there.
+func (m digestingMachine) ApplyBatch(entries []*raft.Log) (responses []any) {
+	applied, from := m.image.Index, 0
+	for i, entry := range entries {
+		if entry.Type != raft.LogCommand || entry.Index <= applied || len(entry.Data) == 0 {
+			continue
+		}
+		if kind := command.Type(entry.Data[0]); kind == command.TypeReportDigests {
+			m.comparisons.note(entry.Data)
+		} else if kind == command.TypeRequestDigests {
+			responses, from = append(responses, m.machine.ApplyBatch(entries[from:i+1])...), i+1
+			if m.err == nil {
+				m.comparisons.request(frozenAt{entry.Index, m.db.Snapshot()})
+			}
+		}
+	}
+	if from < len(entries) {
+		responses = append(responses, m.machine.ApplyBatch(entries[from:])...)
+	}
+	return responses
+}
+
+func (c *comparisons) request(frozen frozenAt) {
+	select {
+	case c.requests <- frozen:
+	default: // the comparison names this node as missing
+		_ = frozen.snapshot.Close() // it fails only the second time
+	}
+}
+
+// dropRequests is called once the state machine has stopped.
+func (c *comparisons) dropRequests() {
+	for len(c.requests) > 0 {
+		_ = (<-c.requests).snapshot.Close() // it fails only the second time
+	}
+}
+
+func (c *comparisons) note(data []byte) {
+	cmd, _ := command.Decode(data) // an error stops the state machine
+	report, isReport := cmd.(command.ReportDigests)
+	if !isReport {
+		return
+	}
+	defer c.reported.raise()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reports == nil {
+		c.reports = map[uint64]map[kafka.BrokerID][]command.Digest{}
+	}
+	if c.reports[report.Index] == nil {
+		c.reports[report.Index] = map[kafka.BrokerID][]command.Digest{}
+	}
+	c.reports[report.Index][report.Node] = report.Digests
+	if len(c.reports) > maxComparisons {
+		delete(c.reports, slices.Min(slices.Collect(maps.Keys(c.reports))))
+	}
+}
+
+func (c *comparisons) at(index uint64) map[kafka.BrokerID][]command.Digest {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.reports[index])
+}
+
+// reportDigests responds to each RequestDigests until the store stops.
+func (s *Store) reportDigests() {
+	for {
+		select {
+		case <-s.stopping:
+			return
+		case frozen := <-s.comparisons.requests:
+			digests, err := digestsOf(s.running, frozen.snapshot)
+			_ = frozen.snapshot.Close() // it fails only the second time
+			if err == nil {
+				err = s.commit(s.running, command.ReportDigests{Index: frozen.index, Node: s.options.NodeID, Digests: digests}).err
+			}
+			if err != nil && s.running.Err() == nil {
+				s.options.Logger.Warn("failed to report the digests of the metadata", "index", frozen.index, "err", err)
+			}
+		}
+	}
+}
+
+// Compare compares the metadata of all nodes at one index. It returns nil, and does nothing, on a single node and below
+// feature level 9.
+func (s *Store) Compare(ctx context.Context) (*command.Comparison, error) {
+	var nodes []kafka.BrokerID
+	if running := s.raft.Load(); running != nil {
+		for _, server := range servers(running.GetConfiguration().Configuration()) {
+			nodes = append(nodes, server.ID)
+		}
+	}
+	if len(nodes) < 2 || s.Latest().FeatureLevel(command.Feature) < command.Level9 {
+		return nil, nil
+	}
+	requested := s.commit(ctx, command.RequestDigests{})
+	if requested.err != nil {
+		return nil, fmt.Errorf("compare the metadata of the nodes: %w", requested.err)
+	}
+	begun, timeout := time.Now(), time.NewTimer(firstDigestPatience)
+	defer timeout.Stop()
+	for heard, over := false, false; ; {
+		reported := s.comparisons.reported.wait()
+		result := command.Compare(requested.index, nodes, s.comparisons.at(requested.index))
+		if over || len(result.Missing) == 0 {
+			result.Kinds = kindNames(result.Kinds)
+			return &result, nil
+		}
+		if !heard && len(result.Compared) > 0 {
+			heard = true
+			timeout.Reset(digestPatience + slowerNodes*time.Since(begun))
+		}
+		select {
+		case <-reported:
+		case <-timeout.C:
+			over = true
+		case <-s.stopping:
+			return nil, ErrStopped
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
