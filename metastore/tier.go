@@ -119,6 +119,22 @@ func (t *transition) reserveUploads(cmd command.ReserveUploads) (any, error) {
 	return tier, nil
 }
 
+func (t *transition) renewUpload(cmd command.RenewUpload) (any, error) {
+	tier, err := t.reservable(cmd.Partition, cmd.LeaderEpoch)
+	if err != nil {
+		return tier, err
+	}
+	reserved, _ := t.reservation(cmd.Partition, cmd.UploadID)
+	if err := t.consume(cmd.Partition, cmd.UploadID); err != nil {
+		return tier, err
+	}
+	t.observe(cmd.ElapsedMs)
+	reserved.deadlineMs = max(reserved.deadlineMs, cmd.DeadlineMs)
+	t.batch.Set(state.SpaceTier, uploadKey(keyReservation, cmd.Partition, cmd.UploadID), reserved.encode())
+	t.batch.Set(state.SpaceTier, deadlineKey(reserved.deadlineMs, cmd.Partition, cmd.UploadID), nil)
+	return tier, nil
+}
+
 // checkReservation refuses ids that are reserved or garbage already. A committed one cannot be found out cheaply; ids
 // are random, so that it can only be a mistake of the proposer's.
 func (t *transition) checkReservation(cmd command.ReserveUploads) error {

@@ -78,6 +78,8 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 		return t.openTier(cmd)
 	case command.ReserveUploads:
 		return t.reserveUploads(cmd)
+	case command.RenewUpload:
+		return t.renewUpload(cmd)
 	case command.CommitSegment:
 		return t.commitSegment(cmd)
 	case command.AdvanceStart:

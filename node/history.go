@@ -10,7 +10,6 @@ import (
 	"path"
 
 	"github.com/firnlog/firn/cluster/registration"
-	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
@@ -24,6 +23,7 @@ import (
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/merge"
@@ -124,7 +124,7 @@ func newProof(b *base.Base, bucket objectstore.Bucket) *marker.Proof {
 func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
 	objectstore.Bucket, error,
 ) {
-	return openBucket(ctx, parts, cfg, deps, nil, false)
+	return openBucket(ctx, parts, cfg, deps, objectstore.Dependencies{})
 }
 
 // openedKey holds the digest of the URL that the node has opened last. The URL itself may have a password.
@@ -143,7 +143,9 @@ func openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, de
 		return nil, err
 	}
 	reopen := bytes.Equal(opened, digest[:])
-	bucket, err := openBucket(ctx, parts, b.Config, deps, b.Heavy, reopen)
+	bucket, err := openBucket(ctx, parts, b.Config, deps, objectstore.Dependencies{
+		Heavy: b.Heavy, Reopen: reopen, InUse: lease.InUse(b.Meta.Reserved),
+	})
 	if err != nil || reopen {
 		return bucket, err
 	}
@@ -151,15 +153,14 @@ func openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, de
 }
 
 func openBucket(
-	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, budget *heavy.Budget, reopen bool,
+	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, own objectstore.Dependencies,
 ) (objectstore.Bucket, error) {
 	if deps.Bucket != nil {
 		return deps.Bucket, nil
 	}
 	deps = deps.withDefaults()
-	store, err := objectstore.Open(ctx, cfg.ObjectStore, objectstore.Dependencies{
-		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(), Heavy: budget, Reopen: reopen,
-	})
+	own.Logger, own.Registerer, own.FS, own.Rand = deps.Logger, deps.Registry, deps.FS, newRand()
+	store, err := objectstore.Open(ctx, cfg.ObjectStore, own)
 	if err != nil {
 		return nil, fmt.Errorf("firn.object.store: %w", err)
 	}

@@ -82,7 +82,7 @@ type Options struct {
 type Config struct {
 	TaskInterval     time.Duration // between two looks at what to copy, when nothing happens
 	Uploads          upload.Limits
-	UploadDeadline   time.Duration  // of one upload
+	UploadDeadline   time.Duration  // for which an upload may make no progress, or not be renewed
 	Reservation      time.Duration  // of an upload id; longer than UploadDeadline
 	Grace            time.Duration  // from the removal of an object's last reference to that of the object
 	Checkpoints      int            // that must be durable without an object before it goes

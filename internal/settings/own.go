@@ -41,10 +41,11 @@ func ownRows() []row {
 		{"firn.socket.max.answer.bytes", Long, "134217728", ReadOnly, atLeast(1), Acts,
 			"Maximum bytes of unsent responses per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.tier.upload.deadline.ms", Long, "300000", ReadOnly, atLeast(1000), Acts,
-			"Timeout in milliseconds for the upload of one segment, which is then retried. Must be less than " +
-				"firn.tier.reservation.ms."},
+			"Milliseconds for which the upload of a segment may make no progress before it is retried. Below feature " +
+				"level 9, it limits the whole upload. Must be less than firn.tier.reservation.ms."},
 		{"firn.tier.reservation.ms", Long, "900000", ReadOnly, atLeast(2000), Acts,
-			"Milliseconds for which an upload's object key is reserved. An object uploaded under an expired key is deleted."},
+			"Milliseconds for which an upload's object key is reserved. An upload in progress renews it. An object " +
+				"uploaded under an expired key is deleted."},
 		// An hour: what is lost with the disk of an idle topic must not be days of history, and 24 objects a day for a
 		// partition that is hardly written cost next to nothing.
 		{"firn.tier.roll.ms", Long, "3600000", ClusterWide, rollMs, Acts,

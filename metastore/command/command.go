@@ -69,6 +69,7 @@ const (
 	TypeRaiseLeaderEpochs   Type = 82
 	TypeRequestDigests      Type = 96
 	TypeReportDigests       Type = 97
+	TypeRenewUpload         Type = 98
 )
 
 // String is the command's name, as in metrics and log lines.
@@ -84,6 +85,7 @@ func (t Type) String() string {
 		TypeAllocateProducerIDs: "allocate_producer_ids",
 		TypeOpenTier:            "open_tier",
 		TypeReserveUploads:      "reserve_uploads",
+		TypeRenewUpload:         "renew_upload",
 		TypeCommitSegment:       "commit_segment",
 		TypeAdvanceStart:        "advance_start",
 		TypeCollected:           "collected",
@@ -296,6 +298,8 @@ func readTierBody(kind Type, version uint8, c *Cursor) Command {
 		return OpenTier{Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), Start: c.Int64()}
 	case TypeReserveUploads:
 		return readReserveUploads(c, version)
+	case TypeRenewUpload:
+		return readRenewUpload(c)
 	case TypeCommitSegment:
 		return readCommitSegment(c, version)
 	case TypeAdvanceStart:

@@ -17,5 +17,7 @@ func SafetyFixes() []SafetyFix {
 		{Level9, "a compaction that commits at the moment when a legal hold is set may still remove records"},
 		{Level9, "a delayed request to delete a topic may delete it again after an undo"},
 		{Level9, "nodes with different metadata go unnoticed, and an unclean election can choose a corrupt replica"},
+		{Level9, "an upload that takes longer than `firn.tier.upload.deadline.ms` starts again, so a slow link can stop " +
+			"all uploads"},
 	}
 }

@@ -19,6 +19,9 @@ const (
 	// Packed: the object has compressed chunks, so it may be smaller than its data; of a reference: one of its segments
 	// has. An item with this flag has version 2 and requires Level3.
 	Packed SegmentFlags = 1 << 1
+	// HasLostOffsets: the tail lists offsets whose records were corrupt before the upload; of a reference: the tail of
+	// one of its segments does. It is not set below Level9.
+	HasLostOffsets SegmentFlags = 1 << 2
 
 	originShift = 8
 	// MaxOrigins bounds the clusters that a topic may have come from: their index is one byte.
@@ -95,7 +98,7 @@ func (e SegmentEntry) Summary() Summary {
 //	position  size  field
 //	       0     1  version: 2 with the flag packed, otherwise 1
 //	       1     1  kind: 1 segment (2 leaf and 3 node are references, which are longer)
-//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed
+//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed, 4 lost offsets
 //	       4     4  leader epoch
 //	       8     8  base offset
 //	      16     8  end offset (exclusive)

@@ -47,7 +47,7 @@ type ReserveUploads struct {
 	LeaderEpoch kafka.LeaderEpoch
 	UploadIDs   []kafka.UUID
 	ElapsedMs   int64
-	DeadlineMs  int64 // elapsed time at which the ids lapse; an upload's own hard deadline is earlier
+	DeadlineMs  int64 // elapsed time at which the ids lapse, unless RenewUpload extends it
 	// Rewrite is set for ids of what takes the place of something: sealed parts of the manifest and rewritten segments,
 	// which begin at From or later. Others begin at the remote end.
 	Rewrite bool

@@ -11,6 +11,10 @@ func At(cmd Command, elapsedMs int64) Command {
 		c.DeadlineMs += elapsedMs - c.ElapsedMs
 		c.ElapsedMs = elapsedMs
 		return c
+	case RenewUpload:
+		c.DeadlineMs += elapsedMs - c.ElapsedMs
+		c.ElapsedMs = elapsedMs
+		return c
 	case AdvanceStart:
 		c.ElapsedMs = elapsedMs
 		return c

@@ -36,6 +36,18 @@ func (r *snapshotReader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
+// snapshotSource is the content of a snapshot that is being sent. The connection's deadline counts from the last read.
+type snapshotSource struct {
+	conn    net.Conn
+	content io.Reader
+	timeout time.Duration
+}
+
+func (s snapshotSource) Read(p []byte) (int, error) {
+	_ = s.conn.SetDeadline(time.Now().Add(s.timeout))
+	return s.content.Read(p)
+}
+
 // snapshotWriter writes the content of a snapshot with a deadline for each write.
 type snapshotWriter struct{ conn net.Conn }
 

@@ -20,7 +20,7 @@ const (
 	maxPooled = 2
 	// maxSending is to how many nodes a leader sends a snapshot at a time: each is read from the disk anew.
 	maxSending = 2
-	// snapshotPace is how much of a snapshot a node must take in within a timeout.
+	// snapshotPace is how much of a snapshot a node must install within a timeout, after it has received all of it.
 	snapshotPace = 256 << 10
 	// keptBuffer bounds what a connection keeps for its next message.
 	keptBuffer = 4 << 10
@@ -278,9 +278,10 @@ func (t *Transport) InstallSnapshot(
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(time.Now().Add(t.timeout * time.Duration(1+args.Size/snapshotPace)))
+	content := snapshotSource{conn: conn, content: data, timeout: t.timeout * time.Duration(1+args.Size/snapshotPace)}
+	_ = conn.SetDeadline(time.Now().Add(content.timeout))
 	l := &lane{conn: conn, reader: bufio.NewReaderSize(conn, keptBuffer)}
-	_, err = l.exchange(raftSnapshot, args, data, resp)
+	_, err = l.exchange(raftSnapshot, args, content, resp)
 	return errors.Join(err, conn.Close())
 }
 

@@ -249,7 +249,7 @@ type TierConfig struct {
 	UploadRollAfter time.Duration
 	// MergeBytes is the size up to which small objects are merged (firn.tier.merge.bytes, 64 MiB); 0 merges nothing.
 	MergeBytes int64
-	// UploadDeadline ends an upload (firn.tier.upload.deadline.ms, 5 min); it is shorter than Reservation.
+	// UploadDeadline ends a stalled upload (firn.tier.upload.deadline.ms, 5 min); it is shorter than Reservation.
 	UploadDeadline time.Duration
 	// Reservation is how long the name of an upload is reserved (firn.tier.reservation.ms, 15 min).
 	Reservation time.Duration

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/pattern"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -126,7 +127,7 @@ func (s *Service) attach(ctx context.Context, request Request, ensure bool) ([]S
 
 // find returns the id under which the cluster in a store is attached, or is to be.
 func (s *Service) find(ctx context.Context, img *image.Image, url string, cluster kafka.UUID) (kafka.UUID, error) {
-	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	bucket, closeBucket, err := s.options.Stores.opener(ctx, url)
 	if err != nil {

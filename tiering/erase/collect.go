@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// listTimeout bounds the transfer of a key list, or the listing of a partition.
+// listTimeout ends the transfer of a key list, or the listing of a partition, that makes no progress.
 const listTimeout = 10 * time.Minute
 
 // collect deletes every object and version that may have an erased record. The manifests have had none since the stage
@@ -129,11 +130,11 @@ func (c controllerRole) mayDelete(ctx context.Context, e *image.Erasure) error {
 	return c.options.Owns(ctx)
 }
 
-// purge deletes old versions of a topic's objects. A purge that times out has made progress.
+// purge deletes old versions of a topic's objects.
 func (c controllerRole) purge(ctx context.Context, e *image.Erasure, topic kafka.TopicID, origins []kafka.UUID,
 	match func(key string) bool,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	for _, cluster := range origins {
 		if err := c.mayDelete(ctx, e); err != nil {
@@ -155,7 +156,7 @@ func (c controllerRole) collectNamesake(ctx context.Context, e *image.Erasure, n
 	if err := c.awaitDeleted(ctx, img, e); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var left []string
 	for _, cluster := range n.Origins {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
@@ -96,7 +97,7 @@ func (l *leaderRole) work(ctx context.Context, e *image.Erasure) (worst error) {
 // lazyList returns a function that reads the key list at its first call.
 func (r *Eraser) lazyList(ctx context.Context, e *image.Erasure) func() (*keylist.List, error) {
 	return sync.OnceValues(func() (*keylist.List, error) {
-		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 		defer cancel()
 		if err := r.options.Owns(ctx); err != nil {
 			return nil, err

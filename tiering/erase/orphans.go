@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -70,7 +71,7 @@ func (c controllerRole) deleteOrphan(ctx context.Context, e *image.Erasure, key 
 func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp kafka.TopicIDPartition) (
 	objects []rewrite.Stored, reserved []kafka.UUID, err error,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	own := c.options.Metadata.Image().ClusterID
 	for _, cluster := range e.Origins {

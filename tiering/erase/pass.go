@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -95,7 +96,7 @@ func (p *pass) window(ctx context.Context, from, end int64) (*manifest.Tree, []c
 func (r *Eraser) segments(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (
 	tree *manifest.Tree, entries []command.SegmentEntry, err error,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if tree, err = r.options.Tier.Manifests().Get(ctx, tp); err != nil || from >= to {
 		return tree, nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -182,11 +183,11 @@ func (r *Reader) await(t *ticket) (ctx context.Context, leave func(), err error)
 		r.slots.withdraw(t)
 		return nil, nil, errStopped
 	}
-	ctx, cancel := context.WithTimeout(base, downloadDeadline)
+	ctx, cancel := watchdog.WithTimeout(base, downloadDeadline)
 	return ctx, func() { cancel(); r.slots.leave() }, nil
 }
 
-// downloadDeadline ends a download, with all its retries: then the next reader tries anew.
+// downloadDeadline ends a download that makes no progress, with all its retries: then the next reader tries anew.
 const downloadDeadline = time.Minute
 
 // StartRead begins a read and returns at once. done is called exactly once: from a goroutine of the reader's, or at

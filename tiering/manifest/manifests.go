@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -193,6 +194,7 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 			return nil, err
 		}
 		if !errors.Is(under.err, context.Canceled) && !errors.Is(under.err, context.DeadlineExceeded) {
+			watchdog.Progress(ctx)
 			return under.items, under.err
 		} // whoever was first has left: somebody else must ask
 	}
@@ -203,13 +205,13 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 func (m *Manifests) fetchApart(under *loading, key segment.Key, reference command.Reference) {
 	base := m.base
 	m.work.Go(func() {
-		ctx, cancel := context.WithTimeout(base, loadDeadline)
+		ctx, cancel := watchdog.WithTimeout(base, loadDeadline)
 		defer cancel()
 		m.fetch(ctx, under, key, reference)
 	})
 }
 
-// loadDeadline ends a load, with all its retries: then the next reader tries anew.
+// loadDeadline ends a load that makes no progress, with all its retries: then the next reader tries anew.
 const loadDeadline = time.Minute
 
 // Run has loads go on without those who asked for them, until ctx ends. Outside of it a load ends with its request.

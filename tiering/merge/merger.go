@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -148,7 +149,7 @@ func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	if cleaning || m.garbage >= MaxGarbage || !m.holds(t) {
 		return later, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	tree, err := m.options.Manifests.Get(ctx, t.partition.ID())
 	if err != nil {

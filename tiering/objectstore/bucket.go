@@ -6,11 +6,14 @@ import (
 	"hash/crc32"
 	"io"
 	"time"
+
+	"github.com/firnlog/firn/internal/watchdog"
 )
 
 // Bucket is a flat, ordered map from keys to byte strings. These six methods are all that firn asks of
 // an object store; objectstoretest holds every implementation to the promises below. Keys obey CheckKey. Errors are
 // *Error (except those of List's visit), and tell by errors.Is whether ErrNotFound or ErrUnavailable is the case.
+// An implementation whose transfers can be slow reports their progress with watchdog.Progress.
 type Bucket interface {
 	// Put stores an object of exactly size bytes, replacing one that exists. It is atomic: readers see the old object
 	// or the new one. When it returns nil the object is durable; when it fails, the outcome is unknown. size is never
@@ -104,6 +107,7 @@ func forEachBlock(ctx context.Context, body io.ReaderAt, offset, size int64, vis
 		if err := visit(block); err != nil {
 			return err
 		}
+		watchdog.Progress(ctx)
 		offset, size = offset+int64(len(block)), size-int64(len(block))
 	}
 	return nil

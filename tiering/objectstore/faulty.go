@@ -36,6 +36,7 @@ type Fault struct {
 	kind  faultKind
 	bytes int
 	delay time.Duration
+	link  *Link
 }
 
 type faultKind int
@@ -47,6 +48,7 @@ const (
 	faultCut
 	faultStall
 	faultDelay
+	faultSlow
 )
 
 // Refuse answers ErrUnavailable, and nothing has happened.
@@ -64,6 +66,9 @@ func Stall() Fault { return Fault{kind: faultStall} }
 // Delay performs the call after a while.
 func Delay(by time.Duration) Fault { return Fault{kind: faultDelay, delay: by} }
 
+// Over performs the call after its bytes have crossed a link.
+func Over(link *Link) Fault { return Fault{kind: faultSlow, link: link} }
+
 // String names the fault.
 func (f Fault) String() string {
 	switch f.kind {
@@ -77,6 +82,8 @@ func (f Fault) String() string {
 		return "stalled"
 	case faultDelay:
 		return "delayed by " + f.delay.String()
+	case faultSlow:
+		return fmt.Sprintf("over a link of %d bytes per second", f.link.bytesPerSecond)
 	}
 	return "passed"
 }
@@ -189,8 +196,8 @@ func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error
 	switch fault := f.decide(&call); fault.kind {
 	case faultNone:
 		return perform()
-	case faultStall, faultDelay:
-		if err := fault.wait(ctx); err != nil {
+	case faultStall, faultDelay, faultSlow:
+		if err := fault.wait(ctx, call); err != nil {
 			return localFailure(call.Operation, "faulty", call.Key, nil, err)
 		}
 		return perform()
@@ -205,7 +212,10 @@ func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error
 }
 
 // wait is over when the call may go on, which one that stalls never may.
-func (f Fault) wait(ctx context.Context) error {
+func (f Fault) wait(ctx context.Context, call Call) error {
+	if f.kind == faultSlow {
+		return f.link.carry(ctx, call.Bytes)
+	}
 	var over <-chan time.Time
 	if f.kind == faultDelay {
 		over = time.After(f.delay)
@@ -246,8 +256,8 @@ func (f *Faulty) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	switch fault.kind {
 	case faultNone:
 		return f.bucket.Get(ctx, key, offset, dst)
-	case faultStall, faultDelay:
-		if err := fault.wait(ctx); err != nil {
+	case faultStall, faultDelay, faultSlow:
+		if err := fault.wait(ctx, call); err != nil {
 			return 0, localFailure(OpGet, "faulty", key, nil, err)
 		}
 		return f.bucket.Get(ctx, key, offset, dst)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/watchdog"
 )
 
 const (
@@ -49,6 +51,8 @@ func (l *Limiter) Acquire(ctx context.Context) error {
 	turn := make(chan struct{})
 	l.waiting = append(l.waiting, turn)
 	l.mu.Unlock()
+	// The requests ahead have timeouts of their own, so waiting for them is no stall.
+	defer watchdog.Poll(ctx, func() bool { return true })()
 	select {
 	case <-turn:
 		return nil

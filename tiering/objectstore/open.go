@@ -51,6 +51,9 @@ type Dependencies struct {
 	Reopen bool
 	// Credentials replaces the environment's credentials for an s3:// URL. It is called again before they expire.
 	Credentials func(context.Context) (Credentials, error)
+	// InUse reports whether an object is still being uploaded, so that its multipart upload is not aborted as stale. It
+	// may be nil.
+	InUse func(key string) bool
 }
 
 // Open makes the store that a URL names and probes it. A store that cannot be reached is no error: it is probed again
@@ -99,7 +102,7 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 	if err != nil {
 		return nil, err
 	}
-	store := &Store{logger: deps.Logger, retrier: NewRetrier(deps.Logger, deps.Rand, deps.Policy)}
+	store := &Store{logger: deps.Logger, retrier: NewRetrier(deps.Logger, deps.Rand, deps.Policy), inUse: deps.InUse}
 	var bucket Bucket
 	switch location.Scheme {
 	case schemeS3, schemeMinio:

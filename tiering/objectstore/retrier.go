@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/watchdog"
 )
 
 // RetryPolicy says how often and how patiently a request is tried.
@@ -18,9 +19,10 @@ type RetryPolicy struct {
 	// Attempts is how often a request is tried in all. Default 8: with the waits below a store may be away for about
 	// six seconds before the caller hears of it; callers that can wait longer have a loop of their own.
 	Attempts int
-	// AttemptTimeout is how long one attempt may take, besides the time for its bytes. Default 30 s.
+	// AttemptTimeout is how long one attempt may make no progress. Default 30 s.
 	AttemptTimeout time.Duration
-	// MinBytesPerSecond is the rate below which a request with data counts as hung. Default 1 MiB/s.
+	// MinBytesPerSecond is the rate at which the store is assumed to process a request's data, which shows no
+	// progress. That time is added to AttemptTimeout. Default 1 MiB/s.
 	MinBytesPerSecond int64
 	// BackoffBase and BackoffMax bound the wait before attempt n+1: it is drawn from [0, min(max, base·2ⁿ)), so that
 	// clients that failed together do not come back together. Defaults 100 ms and 20 s.
@@ -61,8 +63,12 @@ type attemptOf struct {
 func (r *Retrier) do(ctx context.Context, what attemptOf, attempt func(ctx context.Context) error) error {
 	for n := 1; ; n++ {
 		err := r.try(ctx, what, attempt)
+		if err == nil {
+			watchdog.Progress(ctx)
+			return nil
+		}
 		var failure *Error
-		if err == nil || !errors.As(err, &failure) {
+		if !errors.As(err, &failure) {
 			return err
 		}
 		if ctx.Err() != nil || failure.Kind != ErrUnavailable || failure.Attempts > 1 || n >= r.policy.Attempts {
@@ -90,7 +96,7 @@ func (r *Retrier) try(ctx context.Context, what attemptOf, attempt func(ctx cont
 		return attempt(ctx)
 	}
 	timeout := r.policy.AttemptTimeout + time.Duration(what.bytes/r.policy.MinBytesPerSecond)*time.Second
-	attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+	attemptCtx, cancel := watchdog.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := attempt(attemptCtx)
 	var failure *Error
@@ -98,7 +104,7 @@ func (r *Retrier) try(ctx context.Context, what attemptOf, attempt func(ctx cont
 		return err
 	}
 	return &Error{Operation: failure.Operation, Bucket: failure.Bucket, Key: failure.Key, Status: "timeout",
-		Kind: ErrUnavailable, Err: fmt.Errorf("timed out after %s", timeout)}
+		Kind: ErrUnavailable, Err: fmt.Errorf("timed out after %s without progress", timeout)}
 }
 
 // random draws a number for whoever needs one and shares the retrier.

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/firnlog/firn/internal/watchdog"
 )
 
 // errStalled is why a transfer on which no byte moved was ended.
@@ -13,21 +16,32 @@ var errStalled = errors.New("the transfer has stalled")
 
 // progress ends a context when nothing has happened for a while.
 type progress struct {
-	idle   time.Duration
+	ctx    context.Context
+	paused atomic.Bool
 	timer  *time.Timer
 	cancel context.CancelCauseFunc
 }
 
 func watchProgress(ctx context.Context, idle time.Duration) (context.Context, *progress) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, &progress{idle: idle, cancel: cancel, timer: time.AfterFunc(idle, func() { cancel(errStalled) })}
+	p := &progress{cancel: cancel}
+	p.timer = time.AfterFunc(idle, func() {
+		if !p.paused.Load() {
+			cancel(errStalled)
+		}
+	})
+	p.ctx = watchdog.OnProgress(ctx, func() { p.timer.Reset(idle) })
+	return p.ctx, p
 }
 
 // touch says that something has happened.
-func (p *progress) touch() { p.timer.Reset(p.idle) }
+func (p *progress) touch() {
+	watchdog.Progress(p.ctx)
+	p.paused.Store(false)
+}
 
 // pause stops watching until the next touch.
-func (p *progress) pause() { p.timer.Stop() }
+func (p *progress) pause() { p.paused.Store(true) }
 
 func (p *progress) stop() {
 	p.timer.Stop()
@@ -52,7 +66,7 @@ func newBodyReader(body io.ReaderAt, position, size int64, watch *progress, sent
 	return &bodyReader{watch: watch, sent: sent, section: io.NewSectionReader(body, position, size)}
 }
 
-// Read implements io.Reader. Once all is read, the store's answer is waited for under the attempt's deadline alone.
+// Read implements io.Reader. Once all is read, the store's answer is waited for under the attempt's timeout alone.
 func (r *bodyReader) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

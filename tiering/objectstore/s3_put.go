@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -186,10 +187,12 @@ func (s *S3) abortUpload(ctx context.Context, key, id string) error {
 	return nil
 }
 
-// AbortStaleUploads gives up the multipart uploads below a folder that began before a time, and counts them. Whoever
-// began them must have stopped: every upload has a deadline. MinIO lists uploads by whole keys only, so that none is
-// found there; it gives them up itself after a day.
-func (s *S3) AbortStaleUploads(ctx context.Context, folder string, before time.Time) (aborted int, err error) {
+// AbortStaleUploads gives up the multipart uploads below a folder that began before a time, and counts them. It
+// skips those for whose key, without the folder, inUse returns true; inUse may be nil. MinIO lists uploads by whole
+// keys only, so that none is found there; it gives them up itself after a day.
+func (s *S3) AbortStaleUploads(ctx context.Context, folder string, before time.Time, inUse func(key string) bool) (
+	aborted int, err error,
+) {
 	var cursor uploadCursor
 	for {
 		page, err := s.sdk.listUploads(ctx, below(folder), cursor)
@@ -197,7 +200,8 @@ func (s *S3) AbortStaleUploads(ctx context.Context, folder string, before time.T
 			return aborted, s.failure(ctx, OpAbortUploads, folder, err)
 		}
 		for _, upload := range page.uploads {
-			if upload.began.IsZero() || !upload.began.Before(before) {
+			if upload.began.IsZero() || !upload.began.Before(before) ||
+				inUse != nil && inUse(strings.TrimPrefix(upload.key, below(folder))) {
 				continue
 			}
 			if err := s.abortUpload(ctx, upload.key, upload.id); err != nil {

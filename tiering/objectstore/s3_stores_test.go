@@ -136,7 +136,7 @@ func TestF40ForeignKeysDoNotEndAListing(t *testing.T) {
 		for _, key := range []string{"own/a\x02", "own/a b+%41"} {
 			store.begin(key, time.Hour)
 		}
-		if aborted, err := client.AbortStaleUploads(t.Context(), "own", time.Now()); aborted != 2 || err != nil {
+		if aborted, err := client.AbortStaleUploads(t.Context(), "own", time.Now(), nil); aborted != 2 || err != nil {
 			t.Errorf("aborted %d uploads, %v", aborted, err)
 		}
 	})

@@ -512,8 +512,10 @@ func TestOnlyOldUploadsOfTheOwnFolderAreStale(t *testing.T) {
 		store.begin("own/old", 7*time.Hour)
 		store.begin("own/young", 5*time.Hour)
 		store.begin("own-not/others", 7*time.Hour)
-		aborted, err := client.AbortStaleUploads(t.Context(), "own", now.Add(-6*time.Hour))
-		if aborted != 1 || err != nil || store.uploads["of own/old"] != nil || store.uploadsLeft() != 2 {
+		store.begin("own/slow", 7*time.Hour)
+		inUse := func(key string) bool { return key == "slow" }
+		aborted, err := client.AbortStaleUploads(t.Context(), "own", now.Add(-6*time.Hour), inUse)
+		if aborted != 1 || err != nil || store.uploads["of own/old"] != nil || store.uploadsLeft() != 3 {
 			t.Errorf("aborted %d, left %d: %v", aborted, len(store.uploads), err)
 		}
 	})

@@ -22,7 +22,7 @@ const (
 	probeInterval = 30 * time.Second
 	// staleInterval is how often stale uploads are looked for.
 	staleInterval = time.Hour
-	// staleAge is how old an upload is that nobody works on any more: far above any upload's deadline, and above any
+	// staleAge is how old an upload must be before it is aborted, unless it is known to be in use. It is far above any
 	// difference between clocks with which a store still accepts signatures (15 minutes).
 	staleAge = 6 * time.Hour
 )
@@ -43,6 +43,8 @@ type Store struct {
 	probed  atomic.Bool // the store has shown that it does what is asked of it
 
 	directory *Directory // nil if the bucket is another kind
+	// inUse is Dependencies.InUse.
+	inUse func(key string) bool
 }
 
 // String says where the store is.
@@ -86,7 +88,7 @@ func (s *Store) AbortStaleUploads(ctx context.Context, age time.Duration) (int, 
 	if s.s3 == nil {
 		return 0, nil
 	}
-	return s.s3.AbortStaleUploads(ctx, s.folder, time.Now().Add(-age))
+	return s.s3.AbortStaleUploads(ctx, s.folder, time.Now().Add(-age), s.inUse)
 }
 
 // Close releases what the store holds open. It must not be used any more.

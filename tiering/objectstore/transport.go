@@ -27,7 +27,11 @@ func newTransport(budget *heavy.Budget) *http.Transport {
 		if err != nil {
 			return nil, err
 		}
-		return budget.Conn(conn), nil
+		socket, err := conn.(*net.TCPConn).SyscallConn()
+		if err != nil {
+			return nil, joinClose(err, conn)
+		}
+		return &socketConn{Conn: budget.Conn(conn), socket: socket}, nil
 	}
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
@@ -72,7 +76,9 @@ func (t *traffic) skew() time.Duration {
 func (t *traffic) RoundTrip(request *http.Request) (*http.Response, error) {
 	t.requests.WithLabelValues(requestKind(request)).Inc()
 	t.heavy.Yield()
+	request, stop := followUpload(request)
 	response, err := t.next.RoundTrip(request)
+	stop()
 	t.heavy.Yield()
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/rewrite"
@@ -174,7 +175,7 @@ func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to
 func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (
 	command.SegmentEntry, bool, error,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	tree, err := p.options.Manifests.Get(ctx, tp)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -22,7 +23,7 @@ type Stored struct {
 // Scan visits the batches of an object until visit returns an error. An unreadable object is a *DamagedError.
 func (r *Rewriter) Scan(ctx context.Context, object Stored, visit func(record.Batch) error) error {
 	key := object.Key.String()
-	reading, cancel := context.WithTimeout(ctx, requestTimeout)
+	reading, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	tail, err := segment.ReadTail(reading, r.options.Bucket, key, object.Bytes, object.TailBytes)
 	cancel()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -66,7 +67,7 @@ func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) er
 
 // between lists the segments that reach into a range.
 func (l *Log) between(ctx context.Context, base, end int64) (entries []command.SegmentEntry, err error) {
-	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
+	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry
 
 // readWhole reads an object with one request, and checks it.
 func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte, *segment.Tail, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	key := l.key(entry)
 	batches, tail, err := l.codec.ReadWhole(ctx, l.options.Bucket, key, entry, make([]byte, entry.UnpackedBytes()))

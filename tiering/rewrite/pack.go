@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -52,7 +53,7 @@ func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *l
 		if _, err := rate.Spend(ctx, int64(len(data))); err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		return data, l.codec.Read(ctx, l.options.Bucket, l.key(old), tail, position, data)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -48,7 +49,7 @@ type Options struct {
 	Dir         string // for segments on their way: emptied by Prepare
 	// LeaveBytes is what must stay free on the disk of Dir.
 	LeaveBytes  int64
-	Deadline    time.Duration // of one upload
+	Deadline    time.Duration // for which an upload may make no progress, or not be renewed
 	Reservation time.Duration // of an upload id; longer than Deadline
 }
 
@@ -108,7 +109,7 @@ func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 // lookTimeout bounds what only looks at the manifest: whoever picks what to compact must not wait for a store.
 const lookTimeout = 5 * time.Second
 
-// requestTimeout bounds one request of a pass, with all its retries.
+// requestTimeout ends a request of a pass that makes no progress, with all its retries.
 const requestTimeout = time.Minute
 
 // Segments lists the segments of the log, oldest first.
@@ -118,7 +119,7 @@ func (l *Log) Segments() ([]command.SegmentEntry, error) {
 }
 
 func (l *Log) segments() ([]command.SegmentEntry, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
+	ctx, cancel := watchdog.WithTimeout(context.Background(), lookTimeout)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {
@@ -167,14 +168,14 @@ func (l *Log) key(item command.Item) string {
 }
 
 func (l *Log) tail(ctx context.Context, entry command.SegmentEntry) (*segment.Tail, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return segment.ReadTail(ctx, l.options.Bucket, l.key(entry), entry.ObjectBytes, entry.TailBytes)
 }
 
 // find is the segment that begins at an offset.
 func (l *Log) find(base int64) (command.SegmentEntry, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {

@@ -10,8 +10,11 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -96,39 +99,52 @@ func (s *Sink) Abort() {
 func (s *Sink) Commit() error { return s.commit(context.Background()) }
 
 func (s *Sink) commit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.log.options.Deadline)
-	defer cancel()
-	entry, err := s.put(ctx)
-	if err == nil {
-		s.entry = entry
-		err = s.log.swap(ctx, s, entry)
-	}
-	if err != nil {
+	if err := s.upload(ctx); err != nil {
 		return fmt.Errorf("replace the segments [%d, %d) of %s-%d in the bucket: %w", s.firstBase, s.endBase,
 			s.log.topic.Name, s.log.tp.Partition, told(s.log.confirmMissing(err)))
 	}
 	return nil
 }
 
-// put makes the object. What it says of leader epochs and producers is what the last of the old ones says. It is of
-// that one's epoch, too, not of the present one: a restore goes on by epochs that do not fall, through segments of
-// which some are written anew and some are not.
-func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
+// upload puts the object under a lease, which lasts until the object has replaced the old ones.
+func (s *Sink) upload(ctx context.Context) error {
 	l := s.log
 	if s.isHeld() {
 		return command.SegmentEntry{}, storage.ErrSegmentsChanged
 	}
 	last, err := l.tail(ctx, s.old[len(s.old)-1])
 	if err != nil {
-		return command.SegmentEntry{}, err
+		return err
 	}
-	ids, err := l.reserve(ctx, 1, s.firstBase)
+	reserving, cancel := context.WithTimeout(ctx, min(l.options.Deadline, requestTimeout))
+	ids, err := l.reserve(reserving, 1, s.firstBase)
+	cancel()
 	if err != nil {
-		return command.SegmentEntry{}, err
+		return err
 	}
+	leased, held := lease.Keep(ctx, lease.Options{
+		Metadata: l.options.Metadata, Partition: l.tp, LeaderEpoch: l.epoch, UploadID: ids[0],
+		Deadline: l.options.Deadline, Reservation: l.options.Reservation,
+	})
+	defer held.Release()
+	entry, err := s.put(leased, ids[0], last)
+	if err != nil {
+		return held.Explain(err)
+	}
+	s.entry = entry
+	ctx, cancel = context.WithTimeout(ctx, l.options.Deadline) // the ids of the manifest objects are not renewed
+	defer cancel()
+	return l.swap(ctx, s, entry)
+}
+
+// put makes the object. What it says of leader epochs and producers is what the last of the old ones says. It is of
+// that one's epoch, too, not of the present one: a restore goes on by epochs that do not fall, through segments of
+// which some are written anew and some are not.
+func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (command.SegmentEntry, error) {
+	l := s.log
 	tail := segment.Tail{
 		ClusterID: l.topic.OriginID(l.options.ClusterID, l.topic.Origin()), Partition: l.tp, Topic: l.topic.Name,
-		BaseOffset: s.firstBase, EndOffset: s.endBase, LeaderEpoch: s.old[len(s.old)-1].LeaderEpoch, UploadID: ids[0],
+		BaseOffset: s.firstBase, EndOffset: s.endBase, LeaderEpoch: s.old[len(s.old)-1].LeaderEpoch, UploadID: id,
 		LogStartOffset: min(last.LogStartOffset, s.firstBase), IndexBaseOffset: s.indexBase,
 		FirstAppendedAt: s.old[0].FirstAppendedAt, LastAppendedAt: s.old[len(s.old)-1].LastAppendedAt,
 		OffsetIndex: s.index.offsets, TimeIndex: s.index.times, AbortedTransactions: s.aborted,
@@ -150,6 +166,8 @@ func (s *Sink) put(ctx context.Context) (command.SegmentEntry, error) {
 	if s.onlyPacked && !entry.IsPacked() {
 		return entry, cmp.Or(prepared.Failure, ErrNoGain)
 	}
+	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)
+	defer cancel()
 	return entry, l.options.Bucket.Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -86,7 +87,7 @@ func (s *Source) fill(ctx context.Context, size int) error {
 }
 
 func (s *Source) read(ctx context.Context, into []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return s.log.codec.Read(ctx, s.log.options.Bucket, s.key, s.tail, s.next, into)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/lease"
 )
 
 // maxAhead is how many segments of one partition are copied at a time. Small segments over a slow store wait for round
@@ -31,30 +32,41 @@ var (
 	errLacksEpochs = errors.New("the leader epochs of the remote segments have not been read yet")
 )
 
+// uploaded is an object in the bucket. Its id stays reserved until the lease is released.
+type uploaded struct {
+	entry command.SegmentEntry
+	lease *lease.Lease
+}
+
 // flight is one segment on its way into the bucket.
 type flight struct {
-	job   Job
-	done  chan struct{} // closed when the fields below are set
-	entry command.SegmentEntry
-	err   error
+	job  Job
+	done chan struct{} // closed when the fields below are set
+	uploaded
+	err error
 }
 
 // copySegments copies what there is to copy: several segments at a time, committed strictly in order.
 func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.TierState) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
+	var flights []*flight
+	defer func() {
+		cancel()
+		running.Wait()
+		for _, f := range flights {
+			f.lease.Release()
+		}
+	}()
 	launch := func(job Job, waiting int) *flight {
 		f := &flight{job: job, done: make(chan struct{})}
 		random := rand.New(rand.NewPCG(t.random.Uint64(), t.random.Uint64()))
 		running.Go(func() {
 			defer close(f.done)
-			f.entry, f.err = t.upload(ctx, log, job, waiting, newBackoff(random))
+			f.uploaded, f.err = t.upload(ctx, log, job, waiting, newBackoff(random))
 		})
 		return f
 	}
-	var flights []*flight
 	for {
 		var err error
 		if tier, err = t.sealDue(ctx, log, tier); err != nil {
@@ -79,6 +91,7 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 			return err
 		}
 		tier, err = t.commit(ctx, log, tier, first.entry)
+		first.lease.Release()
 		switch {
 		case errors.Is(err, errLapsed):
 			t.failed(first.job.BaseOffset, err)
@@ -135,18 +148,16 @@ func firstSealed(segments []storage.SegmentInfo, from int64) int64 {
 }
 
 // upload puts a segment into the bucket, however often it has to be tried, each time under an id of its own.
-func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff) (
-	command.SegmentEntry, error,
-) {
+func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff) (uploaded, error) {
 	for {
 		begun := time.Now()
-		entry, err := t.uploadOnce(ctx, log, job, waiting)
+		object, err := t.uploadOnce(ctx, log, job, waiting)
 		switch {
 		case err == nil:
 			t.uploader.metrics.seconds.Observe(time.Since(begun).Seconds())
-			return entry, nil
+			return object, nil
 		case ctx.Err() != nil || errors.Is(err, errFenced) || isLasting(err):
-			return entry, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err)
+			return object, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err)
 		}
 		wait := delay.next()
 		if errors.Is(err, errNotSaved) {
@@ -155,16 +166,16 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 			t.failed(job.BaseOffset, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err))
 		}
 		if retry.Sleep(ctx, wait) != nil {
-			return entry, ctx.Err()
+			return object, ctx.Err()
 		}
 	}
 }
 
 // uploadOnce makes one attempt. The object is made anew each time, as it names its upload.
-func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waiting int) (command.SegmentEntry, error) {
+func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waiting int) (uploaded, error) {
 	free, err := t.uploader.acquire(ctx, job)
 	if err != nil {
-		return command.SegmentEntry{}, err
+		return uploaded{}, err
 	}
 	var id kafka.UUID
 	if err = t.uploader.probe(ctx); err == nil {
@@ -172,22 +183,26 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	}
 	if err != nil {
 		free()
-		return command.SegmentEntry{}, err
+		return uploaded{}, err
 	}
-	// The deadline counts from here on, because the id's time does.
-	ctx, cancel := context.WithTimeout(ctx, t.options.Deadline)
-	defer cancel()
-	built, err := t.build(ctx, log, job, id)
+	leased, held := t.keep(ctx, job, id)
+	built, err := t.build(leased, log, job, id)
 	if err != nil {
 		free()
-		return command.SegmentEntry{}, err
+		return uploaded{}, abandon(held, err)
 	}
 	built.free = free
 	entry := built.object.Tail.Entry().WithOrigin(t.origin())
 	t.uploader.metrics.requests.WithLabelValues(t.partition.Name.Topic).Inc()
-	err = t.uploader.put(ctx, built)
-	t.uploader.noteResult(ctx, err)
-	return entry, err
+	err = t.uploader.put(leased, built)
+	if err != nil {
+		err = abandon(held, err)
+		held = nil
+	}
+	if !errors.Is(err, errMoved) && !errors.Is(err, errFenced) {
+		t.uploader.noteResult(ctx, err)
+	}
+	return uploaded{entry, held}, err
 }
 
 // commit makes an uploaded segment part of the log. Whatever keeps it from knowing what has become of the proposal, it

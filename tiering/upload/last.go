@@ -61,16 +61,18 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 		t.packing.planned(from) // what still waits after behindAfter is not packed
 	}
 	for i, job := range jobs {
-		entry, err := t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
+		object, err := t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
 		if err != nil {
 			return err
 		}
-		commit.Entries, commit.EndEpoch = append(commit.Entries, entry), log.EpochAt(entry.EndOffset-1)
+		defer object.lease.Release() // some objects are committed only with the last one
+		commit.Entries, commit.EndEpoch = append(commit.Entries, object.entry), log.EpochAt(job.EndOffset-1)
 		if job.EndOffset <= stable && job.EndOffset < from {
 			if err := t.commitLast(ctx, commit); err != nil {
 				return err
 			}
 			commit.Entries = nil
+			object.lease.Release()
 		}
 	}
 	if len(jobs) > 0 && jobs[len(jobs)-1].EndOffset < from {

@@ -59,6 +59,8 @@ func (p *packing) hints(job Job) pack.Hints {
 
 // prepare returns a source in the form in which it is uploaded.
 func (t *Task) prepare(ctx context.Context, plain source, job Job) source {
+	ctx, cancel := context.WithTimeout(ctx, t.options.Deadline) // an object that takes too long to pack stays plain
+	defer cancel()
 	prepared := t.options.Packer.Prepare(ctx, plain.object, t.packing.hints(job))
 	t.packing.mu.Lock()
 	t.packing.incompressible = prepared.Incompressible

@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/lease"
 )
 
 // maxReserved bounds the ids of one command. Sixteen make the reservations of a busy partition a small part of its
@@ -31,7 +32,7 @@ type reservations struct {
 
 func (r *reservations) init(task *Task) { r.task, r.token = task, make(chan struct{}, 1) }
 
-// take returns an id that stays reserved for longer than an upload may take. waiting is how many uploads could use one
+// take returns an id that stays reserved for longer than the upload deadline. waiting is how many uploads could use one
 // now. The error is errMoved if the remote end has passed base, the offset at which the object would begin.
 func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka.UUID, error) {
 	select {
@@ -107,6 +108,30 @@ func (t *Task) proposeReservation(ctx context.Context, cmd command.ReserveUpload
 		err = errLapsed
 	}
 	return tier, err
+}
+
+// keep renews the reservation of a job's id. An upload that the remote end has passed is ended, because an erasure of
+// its records would not wait for it.
+func (t *Task) keep(ctx context.Context, job Job, id kafka.UUID) (context.Context, *lease.Lease) {
+	return lease.Keep(ctx, lease.Options{
+		Metadata: t.options.Metadata, Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, UploadID: id,
+		Deadline: t.options.Deadline, Reservation: t.options.Reservation,
+		Wanted: func(tier image.TierState) error {
+			if tier.End > job.BaseOffset {
+				return fmt.Errorf("%w to %d", errMoved, tier.End)
+			}
+			return nil
+		},
+	})
+}
+
+// abandon releases the lease of a failed upload, and returns the cause of the failure.
+func abandon(held *lease.Lease, err error) error {
+	defer held.Release()
+	if err = held.Explain(err); fenced(err) {
+		return fmt.Errorf("%w: %w", errFenced, err)
+	}
+	return err
 }
 
 // proposeTimeout ends the wait for the metastore. It is long: an unknown outcome costs more than waiting.

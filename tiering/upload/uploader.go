@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -76,7 +77,7 @@ type Options struct {
 	Now          func() time.Time // the wall clock
 
 	Interval    time.Duration // between two looks when nothing happens
-	Deadline    time.Duration // of one upload
+	Deadline    time.Duration // for which an upload may make no progress, or not be renewed
 	Reservation time.Duration // of an upload id; longer than Deadline
 	Limits      Limits
 	Shape       manifest.Shape
@@ -144,12 +145,17 @@ type source struct {
 	free    func()
 }
 
-// put stores the object. Whatever the store does, put returns soon after ctx has ended; a put that hangs keeps its
-// source and its slot until it returns, so that hanging ones cannot pile up.
+// put stores the object. Whatever the store does, put returns soon after ctx has ended or the transfer has stalled; a
+// put that hangs keeps its source and its slot until it returns, so that hanging ones cannot pile up.
 func (u *Uploader) put(ctx context.Context, s source) error {
 	key := s.object.Tail.Key().String()
 	watch := newWatch(u.options.Logger, key, s.object.Size())
-	s.options.Sent = func(n int64) { watch.sent.Add(n) }
+	ctx, cancel := watchdog.WithTimeout(ctx, u.options.Deadline)
+	defer cancel()
+	s.options.Sent = func(n int64) {
+		watch.sent.Add(n)
+		watchdog.Progress(ctx)
+	}
 	done := make(chan error)
 	abandoned := make(chan struct{})
 	defer close(abandoned)

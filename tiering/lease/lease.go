@@ -1,0 +1,152 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Metadata is the cluster's metadata as a lease needs it.
+type Metadata interface {
+	Image() *image.Image
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+	ElapsedMs() int64
+}
+
+// Options describe an upload id that is reserved for at least Deadline from now.
+type Options struct {
+	Metadata    Metadata
+	Partition   kafka.TopicIDPartition
+	LeaderEpoch kafka.LeaderEpoch
+	UploadID    kafka.UUID
+	Deadline    time.Duration // how long the upload may continue without a renewal
+	Reservation time.Duration // how long a renewal keeps the id reserved; longer than Deadline
+	// Wanted returns an error if the object can no longer be committed. It may be nil.
+	Wanted func(image.TierState) error
+}
+
+// Lease renews a reservation until Release is called or the metadata rejects a renewal.
+type Lease struct {
+	options Options
+	ctx     context.Context
+	stop    context.CancelFunc
+	done    chan struct{}
+}
+
+// ErrExpired is the cause of an upload that ended because its reservation could not be renewed.
+var ErrExpired = fmt.Errorf("the upload's reservation was not renewed within firn.tier.upload.deadline.ms: %w",
+	context.DeadlineExceeded)
+
+const (
+	// renewalsPerDeadline leaves two thirds of the deadline for a controller election. Faster uploads never renew.
+	renewalsPerDeadline = 3
+	// retriesPerDeadline spaces the attempts after a failed renewal.
+	retriesPerDeadline = 20
+)
+
+// Keep starts to renew a reservation. The upload must use the returned context, which ends with the lease. The caller
+// calls Release once the id is committed or given up.
+func Keep(ctx context.Context, options Options) (context.Context, *Lease) {
+	upload, end := context.WithCancelCause(ctx)
+	renewing, stop := context.WithCancel(ctx)
+	l := &Lease{options: options, ctx: upload, stop: stop, done: make(chan struct{})}
+	expiry := time.AfterFunc(options.Deadline, func() { end(l.expired()) })
+	go func() { // Release waits for it
+		defer close(l.done)
+		defer expiry.Stop()
+		end(l.run(renewing, expiry))
+	}()
+	return upload, l
+}
+
+// Release ends the lease. It accepts nil.
+func (l *Lease) Release() {
+	if l != nil {
+		l.stop()
+		<-l.done
+	}
+}
+
+// Explain replaces the error of an upload that the lease has ended with the reason for that.
+func (l *Lease) Explain(err error) error {
+	if errors.Is(err, context.Canceled) && l.ctx.Err() != nil {
+		return context.Cause(l.ctx)
+	}
+	return err
+}
+
+func (l *Lease) expired() error {
+	if err := l.checkLevel(); err != nil {
+		return fmt.Errorf("%w; %s", ErrExpired, err.Error())
+	}
+	return ErrExpired
+}
+
+func (l *Lease) checkLevel() error {
+	return command.NeedLevel("a longer upload", command.Level9, l.options.Metadata.Image().FeatureLevel(command.Feature))
+}
+
+// run continues after the expiry, because an object that is already stored can still be committed.
+func (l *Lease) run(ctx context.Context, expiry *time.Timer) error {
+	deadline := l.options.Deadline
+	for wait := deadline / renewalsPerDeadline; retry.Sleep(ctx, wait) == nil; {
+		wait = deadline / retriesPerDeadline
+		if l.checkLevel() != nil {
+			continue
+		}
+		asked := time.Now()
+		tier, err := l.renew(ctx)
+		switch {
+		case isFinal(err):
+			return fmt.Errorf("renew the upload's reservation: %w", err)
+		case err != nil:
+			continue
+		case l.options.Wanted != nil:
+			if err := l.options.Wanted(tier); err != nil {
+				return err
+			}
+		}
+		expiry.Reset(time.Until(asked.Add(deadline))) // the response may have been delayed
+		wait = time.Until(asked.Add(deadline / renewalsPerDeadline))
+	}
+	return ctx.Err()
+}
+
+func (l *Lease) renew(ctx context.Context) (image.TierState, error) {
+	o := &l.options
+	ctx, cancel := context.WithTimeout(ctx, o.Deadline/renewalsPerDeadline)
+	defer cancel()
+	now := o.Metadata.ElapsedMs()
+	result, err := o.Metadata.Propose(ctx, command.RenewUpload{
+		Partition: o.Partition, LeaderEpoch: o.LeaderEpoch, UploadID: o.UploadID,
+		ElapsedMs: now, DeadlineMs: now + o.Reservation.Milliseconds(),
+	})
+	tier, _ := result.(image.TierState)
+	return tier, err
+}
+
+// isFinal reports whether no later renewal can succeed.
+func isFinal(err error) bool {
+	return errors.Is(err, command.ErrUploadNotReserved) || errors.Is(err, kafka.FencedLeaderEpoch) ||
+		errors.Is(err, kafka.UnknownTopicID)
+}
+
+// InUse returns a function that reports whether the upload id in an object's key is reserved, or may be.
+func InUse(reserved func(kafka.TopicIDPartition) ([]kafka.UUID, error)) func(key string) bool {
+	return func(name string) bool {
+		key, err := segment.ParseKey(name)
+		if err != nil {
+			return false
+		}
+		ids, err := reserved(key.Partition)
+		return err != nil || slices.Contains(ids, key.UploadID)
+	}
+}

@@ -1,0 +1,38 @@
+package objectstore
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/watchdog"
+)
+
+// Link is a simulated network link. The transfers in progress share its bandwidth equally.
+type Link struct {
+	bytesPerSecond int64
+	transfers      atomic.Int64
+}
+
+// NewLink returns a link for the fault Over.
+func NewLink(bytesPerSecond int64) *Link { return &Link{bytesPerSecond: bytesPerSecond} }
+
+// linkStep is how often a transfer reports progress and gets its share anew.
+const linkStep = 250 * time.Millisecond
+
+// carry waits until some bytes have crossed the link.
+func (l *Link) carry(ctx context.Context, bytes int64) error {
+	l.transfers.Add(1)
+	defer l.transfers.Add(-1)
+	for left := time.Duration(float64(bytes) / float64(l.bytesPerSecond) * float64(time.Second)); left > 0; {
+		sharing := time.Duration(l.transfers.Load())
+		share := min(left, linkStep/sharing)
+		if err := retry.Sleep(ctx, share*sharing); err != nil {
+			return err
+		}
+		left -= share
+		watchdog.Progress(ctx)
+	}
+	return nil
+}

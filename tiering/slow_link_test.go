@@ -1,0 +1,65 @@
+package tiering_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// overSlowLink starts a broker whose link to the bucket carries one byte per second.
+func overSlowLink(t *testing.T, level int16) *broker {
+	s := usual()
+	s.level = level
+	b := start(t, newDisks(t), s)
+	b.bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: objectstore.Over(objectstore.NewLink(1))})
+	return b
+}
+
+// The small segments are stored long before the first one, and their ids must stay reserved until its commit.
+func TestUploadsDownloadsAndRewritesOutlastTheirTimeoutsOnASlowLink(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := overSlowLink(t, command.Level9)
+		for _, records := range []int{100, 1, 1} {
+			b.produce(records, 0)
+			b.seal()
+		}
+		want := b.readAll(0)
+		b.sleep(time.Hour)
+		if got := b.tierState(); got.Segments != 3 || len(b.failures()) > 0 {
+			t.Fatalf("%+v, %q", got, b.failures())
+		}
+		must(t, b.rewrite(0, 102, nil))
+		b.dropLocal()
+		for polls := 0; ; polls++ {
+			result, err := b.poll(0)
+			if err == nil {
+				if !bytes.Equal(result.Data, want) {
+					t.Error("the records have changed")
+				}
+				result.Release()
+				break
+			}
+			if b.sleep(time.Minute); polls == 120 {
+				t.Fatalf("after two hours: %v", err)
+			}
+		}
+		b.close()
+	})
+}
+
+func TestASlowUploadBelowLevel9NamesTheRemedy(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := overSlowLink(t, command.Level8)
+		b.produce(100, 0)
+		b.seal()
+		b.sleep(b.setup.config.UploadDeadline)
+		if got := b.failures(); len(got) != 1 || !strings.Contains(got[0], command.RaiseCommand(command.Level9)) {
+			t.Errorf("%q", got)
+		}
+		b.close()
+	})
+}
