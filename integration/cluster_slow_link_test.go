@@ -57,7 +57,6 @@ func TestASlowUploadBringsNoErasedRecordBack(t *testing.T) {
 		"cut off and unregistered": func(e *erasing) {
 			e.cut(1)
 			e.moveReplicas("t", 0, 2, 3)
-			e.awaitReplicas("t", 0, 2, 3)
 			e.sleep(20 * time.Second)
 			must(e.t, unregister(e.client(), 1))
 		},
@@ -65,13 +64,13 @@ func TestASlowUploadBringsNoErasedRecordBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			whileErasing(t, map[string]string{"firn.remote.pack": "false", "firn.undo.ms": "0"}, func(e *erasing) {
-				e.slowUploads(1, 30)
+				e.slowUploads(1, 100)
 				e.write(200)
 				e.sleep(time.Minute) // several reservations
 				overtake(e)
 				e.order()
 				e.awaitStage(image.ErasureDone)
-				for end := time.Now().Add(15 * time.Minute); time.Now().Before(end); e.sleep(10 * time.Second) {
+				for end := time.Now().Add(10 * time.Minute); time.Now().Before(end); e.sleep(5 * time.Second) {
 					for key, data := range e.bucket.AllVersions() {
 						if hasErasedKey(data) {
 							t.Fatalf("the erasure is done, but the key is in %s", key)

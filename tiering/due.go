@@ -28,6 +28,7 @@ func (m *Manager) Due() (all []Due) {
 		segments := log.Segments()
 		jobs, err := upload.Plan(upload.UploadState{
 			Segments: segments, RemoteEnd: due.From, Bound: min(log.HighWatermark(), log.LastStableOffset()), Now: now,
+			Salvage: true, // what waits at a corrupt segment is due too
 		}, want.settings.Hold)
 		for _, job := range jobs {
 			due.To, due.Bytes = job.EndOffset, due.Bytes+job.Bytes

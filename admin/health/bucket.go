@@ -37,6 +37,11 @@ func (j *judge) uploads() {
 			ids("broker", s.brokers)+", which cannot be deleted from disk until uploaded.",
 		"`firn tier status` shows the pending uploads. Check the object store, and whether "+
 			"`remote.log.manager.copy.max.bytes.per.second` is below the produce rate.")
+	s = j.topicsWith(func(r *Report) []Trouble { return r.Corrupt })
+	j.find("records_corrupt", view.Warning, s,
+		"Records of "+s.of("partition")+" were corrupt before their upload, and had no other replica"+
+			because(s.example.Reason)+". Consumers get an error at those offsets.",
+		"`firn tier verify "+s.topics.first("TOPIC")+"` lists the offsets. Move consumers past them with `firn group seek`.")
 }
 
 // verification leaves out what a later and no less thorough one, on whichever node, has not found again.

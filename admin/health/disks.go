@@ -114,7 +114,7 @@ func (j *judge) logs() {
 	j.find("logs_offline", view.Warning, s,
 		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or corrupt"+because(s.example.Reason)+".",
 		"If another replica is the leader, the log is re-replicated automatically. If this is the last in-sync replica, "+
-			"run `firn log verify PATH` to find the problem.")
+			"run `firn log verify PATH` to find the problem. If uploads wait at a corrupt segment, the broker logs why.")
 	s = j.topicsWith(func(r *Report) []Trouble { return r.Lost })
 	j.find("records_lost", view.Warning, s,
 		"Committed records of "+s.topics.text("topic")+" are lost, because a leader was elected without them. "+

@@ -63,6 +63,8 @@ type Report struct {
 	Offline, SetAside, Uploads, StuckMoves []Trouble
 	// Lost are its directories with committed records that a leader lacked. The reason is a path.
 	Lost []Trouble `json:",omitempty"`
+	// Corrupt are the partitions that it leads and that have offsets which were corrupt before their upload.
+	Corrupt []Trouble `json:",omitempty"`
 	// Search is nil if the node has not looked for records of partitions without a leader.
 	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.

@@ -66,6 +66,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
+	report.Corrupt = w.corrupt(ctx)
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
 }
@@ -111,7 +112,8 @@ func systemReason(err error) string {
 func (w *Watch) verified() health.Verified {
 	progress, img, bad := w.Verifier.Progress(), w.Image(), troubles{}
 	for _, finding := range progress.Findings {
-		if _, exists := img.Heading(finding.Topic); exists && finding.Kind != verify.Unknown {
+		if _, exists := img.Heading(finding.Topic); exists && finding.Kind != verify.Unknown &&
+			finding.Kind != verify.Lost {
 			bad.add(health.Trouble{Name: finding.Topic})
 		}
 	}

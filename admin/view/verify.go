@@ -44,7 +44,7 @@ type AvoidedReads struct {
 
 // Finding is a problem that a verification found in the bucket.
 type Finding struct {
-	Kind       string `json:"kind"` // `missing`, `size`, `damaged`, `unknown` or `manifest`
+	Kind       string `json:"kind"` // `missing`, `size`, `damaged`, `unknown`, `manifest` or `lost`
 	Topic      string `json:"topic"`
 	Partition  int32  `json:"partition"`
 	BaseOffset int64  `json:"base_offset"`

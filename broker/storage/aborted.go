@@ -67,7 +67,7 @@ func (l *Log) viewsWithAborted(offset int64) (views []segmentView, err error) {
 func (v *segmentView) collectAborted(into []AbortedTransaction, start, end int64) (
 	found []AbortedTransaction, settled bool, err error,
 ) {
-	if err := v.acquire(); err != nil {
+	if err := v.open(); err != nil {
 		return into, false, err
 	}
 	defer v.release()

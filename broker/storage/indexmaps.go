@@ -26,7 +26,7 @@ type segmentMaps segment
 func (s *segmentMaps) open() (*indexMaps, error) {
 	segment := (*segment)(s)
 	reason := errIndexMismatch
-	if !segment.rebuildIndexes.Load() {
+	if !segment.rebuildIndexes.Load() || segment.damage.Load() != nil { // a corrupt segment has no better ones
 		maps, err := segment.mapIndexes()
 		if vfs.Shortage(err) && segment.env.relieve(err) { // there may be a bound on maps, too
 			maps, err = segment.mapIndexes()

@@ -176,6 +176,11 @@ func (v *segmentView) acquire() error {
 	if damage := v.segment.damage.Load(); damage != nil {
 		return damage
 	}
+	return v.open()
+}
+
+// open is acquire for a segment that may be corrupt.
+func (v *segmentView) open() error {
 	var err error
 	if v.file, err = v.segment.env.files.acquire(&v.segment.data, v.segment); err != nil || v.maps == nil {
 		return err

@@ -22,7 +22,7 @@ type SegmentInfo struct {
 	LastAppendedAt     int64
 	Sealed             bool
 	Flushed            bool
-	Damaged            bool // its batches are not all readable; it is not served and must not be uploaded
+	Damaged            bool // its batches are not all readable; it is not served, and not uploaded as it is
 }
 
 // Segments lists the local segments, oldest first; the last is the active one.
@@ -81,6 +81,24 @@ func (l *Log) SegmentFiles(baseOffset int64) (SegmentFiles, error) {
 		view.segment.Release()
 		return SegmentFiles{}, l.readError(view.segment, err)
 	}
+	files.Data, files.EndOffset = vfs.NewRegion(l.env.heavy.File(view.file), 0, view.size, view.segment), view.nextBase
+	return files, nil
+}
+
+// CorruptSegmentFiles is SegmentFiles for a segment that is known to be corrupt. Its indexes may be missing.
+func (l *Log) CorruptSegmentFiles(baseOffset int64) (SegmentFiles, error) {
+	view, err := l.sealedView(baseOffset)
+	if err != nil {
+		return SegmentFiles{}, err
+	}
+	if err = view.open(); err != nil && view.maps == nil { // the indexes could not be rebuilt
+		err = view.open()
+	}
+	if err != nil {
+		return SegmentFiles{}, l.readError(view.segment, err)
+	}
+	files, _ := view.copyIndexes()
+	view.releaseIndexes()
 	files.Data, files.EndOffset = vfs.NewRegion(l.env.heavy.File(view.file), 0, view.size, view.segment), view.nextBase
 	return files, nil
 }

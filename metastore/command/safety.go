@@ -19,5 +19,6 @@ func SafetyFixes() []SafetyFix {
 		{Level9, "nodes with different metadata go unnoticed, and an unclean election can choose a corrupt replica"},
 		{Level9, "an upload that takes longer than `firn.tier.upload.deadline.ms` starts again, so a slow link can stop " +
 			"all uploads"},
+		{Level9, "a corrupt segment of a partition with one replica stops its later uploads"},
 	}
 }

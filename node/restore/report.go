@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"slices"
 	"time"
 
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -113,7 +114,10 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 	}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]
-		damaged := p.Damaged
+		damaged := slices.Clone(p.Damaged)
+		for _, lost := range p.Lost {
+			damaged = append(damaged, lost.String())
+		}
 		if damaged == nil {
 			damaged = []string{}
 		}

@@ -56,10 +56,12 @@ type place struct {
 // judge says what an error means for who reads on.
 func judge(at place, err error) error {
 	var batch *record.CorruptError
+	var lost *segment.LostError
 	switch {
 	case errors.Is(err, objectstore.ErrNotFound):
 		return &GoneError{Partition: at.partition, Next: at.next, Key: at.key, Err: err}
-	case segment.IsCorrupt(err), manifest.IsCorrupt(err), errors.As(err, &batch), errors.Is(err, io.ErrUnexpectedEOF):
+	case segment.IsCorrupt(err), manifest.IsCorrupt(err), errors.As(err, &batch), errors.Is(err, io.ErrUnexpectedEOF),
+		errors.As(err, &lost):
 		return &DamagedError{Partition: at.partition, Next: at.next, Key: at.key, Err: err}
 	}
 	return fmt.Errorf("partition %d from offset %d: %w", at.partition, at.next, err)

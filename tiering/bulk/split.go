@@ -75,7 +75,7 @@ func (r *Reader) objectsOf(ctx context.Context, wanted Range) iter.Seq2[object, 
 				yield(object{wanted: wanted}, gap(tree, wanted.From, entry.BaseOffset))
 				return
 			}
-			if !yield(object{wanted: wanted, entry: entry, key: tree.Key(entry).String()}, nil) {
+			if !yieldIntact(ctx, tree, object{wanted: wanted, entry: entry, key: tree.Key(entry).String()}, yield) {
 				return
 			}
 			wanted.From = entry.EndOffset
@@ -84,6 +84,26 @@ func (r *Reader) objectsOf(ctx context.Context, wanted Range) iter.Seq2[object, 
 			yield(object{wanted: wanted}, gap(tree, wanted.From, wanted.To))
 		}
 	}
+}
+
+// yieldIntact yields an object up to the first lost offset that is wanted, and then an error.
+func yieldIntact(ctx context.Context, tree *manifest.Tree, o object, yield func(object, error) bool) (goOn bool) {
+	if !manifest.HasLost(o.entry) {
+		return yield(o, nil)
+	}
+	lost, err := tree.Lost(ctx, o.wanted.From, min(o.wanted.To, o.entry.EndOffset))
+	if err == nil && len(lost) == 0 {
+		return yield(o, nil)
+	}
+	if err == nil {
+		intact := o
+		if intact.wanted.To = lost[0].BaseOffset; intact.wanted.From < intact.wanted.To && !yield(intact, nil) {
+			return false
+		}
+		o.wanted.From, err = max(o.wanted.From, lost[0].BaseOffset), &segment.LostError{Lost: lost[0]}
+	}
+	yield(o, err)
+	return false
 }
 
 func gap(tree *manifest.Tree, from, to int64) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // read finds the batches that answer a request. Where a segment ends without a batch at or after the offset, the next
@@ -75,6 +76,12 @@ func (r *Reader) readSegment(
 	var kept *chunk
 	defer func() { o.close(kept) }()
 	first, err := o.seek(ctx, r.position(at.tp, o, offset), offset)
+	if lost, has := o.tail.FirstLost(offset, req.UpTo); has {
+		if errors.Is(err, errHole) || err == nil && first.header.BaseOffset() > lost.BaseOffset {
+			err = &segment.LostError{Lost: lost}
+		}
+		req.UpTo = lost.BaseOffset
+	}
 	if err != nil {
 		return found{}, err
 	}

@@ -248,6 +248,9 @@ func (r *Reader) judge(ctx context.Context, topic string, err error) error {
 	}
 	r.metrics.errors.WithLabelValues(topic).Inc()
 	r.warn(err)
+	if lost := new(*segment.LostError); errors.As(err, lost) { // a retry does not help
+		return err
+	}
 	return &readError{err}
 }
 

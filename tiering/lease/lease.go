@@ -122,7 +122,7 @@ func (l *Lease) run(ctx context.Context, expiry *time.Timer) error {
 
 func (l *Lease) renew(ctx context.Context) (image.TierState, error) {
 	o := &l.options
-	ctx, cancel := context.WithTimeout(ctx, o.Deadline/renewalsPerDeadline)
+	ctx, cancel := context.WithTimeout(ctx, o.Deadline/2)
 	defer cancel()
 	now := o.Metadata.ElapsedMs()
 	result, err := o.Metadata.Propose(ctx, command.RenewUpload{

@@ -56,6 +56,7 @@ type kept struct {
 	bytes int64
 	tree  *Tree
 	items []command.Item
+	lost  []segment.Lost
 }
 
 // loading is a sealed object on its way.

@@ -84,6 +84,7 @@ type Partition struct {
 	Epochs        []storage.EpochEntry // from the log start on
 	Producers     []byte               // Kafka's .snapshot file, as of End; nil if there are none
 	Damaged       []string             // objects that cannot be read
+	Lost          []segment.Lost       // offsets that were corrupt before their upload
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. Later ones may be lost, or the
 	// partition was idle: the bucket does not tell. It is 0 if no segment comes back.
 	CompleteUntil int64
@@ -320,7 +321,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 			to.EndEpoch = start.Epoch
 		}
 	}
-	return nil
+	return p.findLost(ctx, topic, tp, to)
 }
 
 // rollForward finds what is newer than the checkpoint. Where remote storage was switched off nothing is: what lies

@@ -43,7 +43,7 @@ func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *l
 	if err != nil {
 		return err
 	}
-	s.indexBase, s.index.offsets, s.index.times = tail.IndexBaseOffset, tail.OffsetIndex, tail.TimeIndex
+	s.indexBase, s.index.Offsets, s.index.Times = tail.IndexBaseOffset, tail.OffsetIndex, tail.TimeIndex
 	if !breakage.PackForgetsAborted {
 		s.aborted = tail.AbortedTransactions
 	}

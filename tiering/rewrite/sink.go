@@ -3,7 +3,6 @@ package rewrite
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"path"
@@ -15,12 +14,10 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/lease"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-// indexBytes is how far apart the entries of an index are, as by default in a local log.
-const indexBytes = 4096
 
 // Sink is a segment in the making. It is for one goroutine, which calls Abort when it is done, whatever Commit has
 // returned.
@@ -33,7 +30,7 @@ type Sink struct {
 	file               vfs.File
 	size               int64
 	aborted            []segment.AbortedTransaction
-	index              indexes
+	index              segment.Indexes
 	indexBase          int64                     // the offsets in index are relative to it
 	onlyPacked         bool                      // the segment is not committed unless it is packed
 	compacts           bool                      // the segment is the log cleaner's, so a legal hold stops it
@@ -53,7 +50,7 @@ func (s *Sink) Append(batches []byte) error {
 		if err != nil {
 			return err
 		}
-		s.index.add(batch, position, s.indexBase)
+		s.index.Add(batch, position, s.indexBase)
 		position, batches = position+int64(len(batch)), rest
 	}
 	return nil
@@ -147,7 +144,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 		BaseOffset: s.firstBase, EndOffset: s.endBase, LeaderEpoch: s.old[len(s.old)-1].LeaderEpoch, UploadID: id,
 		LogStartOffset: min(last.LogStartOffset, s.firstBase), IndexBaseOffset: s.indexBase,
 		FirstAppendedAt: s.old[0].FirstAppendedAt, LastAppendedAt: s.old[len(s.old)-1].LastAppendedAt,
-		OffsetIndex: s.index.offsets, TimeIndex: s.index.times, AbortedTransactions: s.aborted,
+		OffsetIndex: s.index.Offsets, TimeIndex: s.index.Times, AbortedTransactions: s.aborted,
 		LeaderEpochs: last.LeaderEpochs, ProducerSnapshot: last.ProducerSnapshot,
 	}
 	tail.DataBytes = s.size
@@ -155,6 +152,10 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 		if tail.LastAppendedAt >= 0 {
 			tail.LastAppendedAt = max(tail.LastAppendedAt, old.LastAppendedAt)
 		}
+	}
+	var err error
+	if tail.Lost, err = s.lost(ctx); err != nil {
+		return command.SegmentEntry{}, err
 	}
 	object, err := segment.New(ctx, s.file, tail)
 	if err != nil {
@@ -171,32 +172,16 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	return entry, l.options.Bucket.Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
 }
 
-// indexes are those of a segment, as Kafka's files have them.
-type indexes struct {
-	offsets, times []byte
-	last           int64 // position of the last batch that has an entry
-	begun          bool
-	timestamp      int64 // the largest so far
-	offset         int64 // of the end of the batch that has it
-	told           int64 // the largest that has an entry
-}
-
-// add takes in a batch. A first batch that begins before the segment's range gets no entry: a look-up begins there
-// anyway.
-func (x *indexes) add(batch record.Batch, position, base int64) {
-	if !x.begun {
-		x.begun, x.timestamp, x.told = true, -1, -1
-	} else if position-x.last >= indexBytes && batch.BaseOffset() >= base {
-		x.last = position
-		if x.timestamp > x.told {
-			x.times = binary.BigEndian.AppendUint64(x.times, uint64(x.timestamp))
-			x.times = binary.BigEndian.AppendUint32(x.times, uint32(x.offset-base))
-			x.told = x.timestamp
+// lost returns the lost offsets of the old segments, which must not become a gap that readers skip.
+func (s *Sink) lost(ctx context.Context) (lost []segment.Lost, err error) {
+	for _, old := range s.old {
+		if manifest.HasLost(old) {
+			tail, err := s.log.tail(ctx, old)
+			if err != nil {
+				return nil, err
+			}
+			lost = append(lost, tail.Lost...)
 		}
-		x.offsets = binary.BigEndian.AppendUint32(x.offsets, uint32(batch.BaseOffset()-base))
-		x.offsets = binary.BigEndian.AppendUint32(x.offsets, uint32(position))
 	}
-	if batch.Count() > 0 && batch.MaxTimestamp() > x.timestamp {
-		x.timestamp, x.offset = batch.MaxTimestamp(), batch.LastOffset()
-	}
+	return lost, nil
 }

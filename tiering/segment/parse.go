@@ -114,6 +114,8 @@ func (t *Tail) parseSection(kind int, flags uint16, data []byte) error {
 		return nil
 	case sectionPacking:
 		return t.parsePacking(data)
+	case sectionLost:
+		return t.parseLost(data)
 	}
 	if flags&sectionMustBeKnown != 0 {
 		return fmt.Errorf("the section is mandatory but not supported by this release")

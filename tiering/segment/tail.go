@@ -34,6 +34,8 @@ type Tail struct {
 	LeaderEpochs        []EpochStart // from the log start on
 	ProducerSnapshot    []byte       // Kafka's file
 
+	Lost []Lost // ascending
+
 	// StoredEnds has the end of each chunk in a packed object, and is nil for any other. All other positions and sizes
 	// are those of the plain data.
 	StoredEnds []int64
@@ -80,6 +82,7 @@ const (
 	sectionProducerSnapshot    = 9
 	plainSections              = 9
 	sectionPacking             = 10
+	sectionLost                = 11
 )
 
 const (
@@ -115,6 +118,9 @@ func (t *Tail) EncodedBytes() int32 {
 	if t.IsPacked() {
 		sections += sectionHeaderSize + packingFixedSize + 4*len(t.StoredEnds)
 	}
+	if len(t.Lost) > 0 {
+		sections += sectionHeaderSize + lostSize*len(t.Lost)
+	}
 	return int32(sections + plainSections*sectionHeaderSize + TrailerSize)
 }
 
@@ -140,6 +146,9 @@ func (t *Tail) Entry() command.SegmentEntry {
 	if len(t.AbortedTransactions) > 0 {
 		entry.Flags |= command.HasAbortedTransactions
 	}
+	if len(t.Lost) > 0 {
+		entry.Flags |= command.HasLostOffsets
+	}
 	return entry
 }
 
@@ -157,6 +166,9 @@ func (t *Tail) AppendTo(dst []byte) []byte {
 	dst = append(appendSection(dst, sectionProducerSnapshot, len(t.ProducerSnapshot)), t.ProducerSnapshot...)
 	if t.IsPacked() {
 		dst = t.appendPacking(dst)
+	}
+	if len(t.Lost) > 0 {
+		dst = t.appendLost(dst)
 	}
 	trailer := Trailer{DataBytes: t.StoredBytes(), TailBytes: int32(len(dst) - start),
 		TailChecksum: crc32.Checksum(dst[start:], castagnoli), Kind: KindSegment, Version: t.version()}

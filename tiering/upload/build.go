@@ -24,7 +24,7 @@ var errNotSaved = errors.New("the producer state at the end of the segment is no
 // notSavedWait is that moment.
 const notSavedWait = 20 * time.Millisecond
 
-// damagedError is a segment that will not get better: it is not copied.
+// damagedError is a segment that will not get better: the next plan decides what becomes of it.
 type damagedError struct{ err error }
 
 func (e *damagedError) Error() string { return e.err.Error() }
@@ -47,9 +47,16 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 	if err != nil {
 		return source{}, err
 	}
-	files, err := log.SegmentFiles(job.SegmentBase)
+	open, assemble := log.SegmentFiles, seal
+	if job.Corrupt {
+		open, assemble = log.CorruptSegmentFiles, t.salvage
+	}
+	files, err := open(job.SegmentBase)
 	if errors.Is(err, kafka.OffsetOutOfRange) { // retention was faster, or the log cleaner
 		return source{}, t.overtaken(log, job, err)
+	}
+	if corrupt := new(*storage.CorruptError); errors.As(err, corrupt) { // a reader has found it since the plan was made
+		return source{}, &damagedError{err}
 	}
 	if err != nil {
 		return source{}, err
@@ -58,8 +65,8 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 		files.Data.Release()
 		return source{}, errRewritten
 	}
-	object, err := seal(ctx, files, tail)
-	if segment.IsCorrupt(err) {
+	object, err := assemble(ctx, files, tail)
+	if segment.IsCorrupt(err) && !job.Corrupt {
 		// If the data is sound without the indexes, those are wrong. Look-ups in the object are slower, and right.
 		t.logger().Warn("segment indexes do not match the segment", "segment", job.SegmentBase, "err", err)
 		object, err = seal(ctx, storage.SegmentFiles{Data: files.Data}, tail)

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/lease"
+	"github.com/firnlog/firn/tiering/manifest"
 )
 
 // maxAhead is how many segments of one partition are copied at a time. Small segments over a slow store wait for round
@@ -72,6 +73,9 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 		if tier, err = t.sealDue(ctx, log, tier); err != nil {
 			return err
 		}
+		if err = t.dropCorrupt(log, tier); err != nil {
+			return err
+		}
 		end := tier.End
 		if len(flights) > 0 {
 			end = flights[len(flights)-1].job.EndOffset
@@ -127,7 +131,12 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	if awaited := t.awaited.Load(); awaited <= state.Bound {
 		t.awaited.Store(0)
 	}
+	refusal := t.maySalvage()
+	state.Salvage = refusal == nil
 	jobs, err := Plan(state, settings.Hold)
+	if err == nil && refusal != nil {
+		err = blockedBy(state.Segments, from, refusal)
+	}
 	if len(jobs) > 0 && log.AwaitsEpochs() {
 		return nil, errLacksEpochs
 	}
@@ -280,6 +289,9 @@ func (t *Task) isCommitted(upload kafka.UUID) (bool, error) {
 
 func (t *Task) committed(entry command.SegmentEntry) {
 	t.packing.committed(entry.EndOffset)
+	if manifest.HasLost(entry) {
+		t.losses.any.Store(true)
+	}
 	t.uploader.metrics.bytes.WithLabelValues(t.partition.Name.Topic).Add(float64(entry.ObjectBytes))
 	t.uploader.metrics.lastCommit.SetToCurrentTime()
 	t.logger().Info("uploaded segment", "base", entry.BaseOffset, "end", entry.EndOffset,

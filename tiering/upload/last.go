@@ -109,7 +109,9 @@ func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partiti
 	if aborted, err = abortedFrom(log, end); err != nil {
 		return nil, 0, err
 	}
-	jobs, err = Plan(UploadState{Segments: log.Segments(), RemoteEnd: from, Bound: math.MaxInt64}, Hold{})
+	jobs, err = Plan(UploadState{
+		Segments: log.Segments(), RemoteEnd: from, Bound: math.MaxInt64, Salvage: t.maySalvage() == nil,
+	}, Hold{})
 	if err == nil && len(jobs) == 0 {
 		err = errIncomplete
 	}

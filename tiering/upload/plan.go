@@ -17,6 +17,7 @@ type Job struct {
 	EndOffset   int64
 	Bytes       int64 // of the whole local segment
 	Appended    Times
+	Corrupt     bool // only its intact batches are uploaded
 }
 
 // Times are when the first and the last batch of a segment were appended, in Unix milliseconds; −1 unknown.
@@ -47,6 +48,8 @@ type UploadState struct {
 	// it every transaction is decided.
 	Bound int64
 	Now   int64 // Unix milliseconds
+	// Salvage allows corrupt segments to be uploaded without their corrupt batches. Otherwise the plan ends at one.
+	Salvage bool
 }
 
 // Plan lists what may be copied, in the order in which it has to be committed. Contiguity is of ranges: each begins
@@ -61,7 +64,7 @@ func Plan(state UploadState, hold Hold) ([]Job, error) {
 		if i == 0 && segment.BaseOffset > from {
 			return nil, &GapError{RemoteEnd: from, LocalStart: segment.BaseOffset}
 		}
-		if !segment.Sealed || segment.EndOffset > state.Bound || segment.Damaged ||
+		if !segment.Sealed || segment.EndOffset > state.Bound || segment.Damaged && !state.Salvage ||
 			!hold.releases(segment, state.Segments[i+1:], state.Now) {
 			break // what comes after it has to wait, too
 		}
@@ -71,6 +74,7 @@ func Plan(state UploadState, hold Hold) ([]Job, error) {
 			EndOffset:   segment.EndOffset,
 			Bytes:       segment.Size,
 			Appended:    Times{First: segment.FirstAppendedAt, Last: segment.LastAppendedAt},
+			Corrupt:     segment.Damaged,
 		})
 		from = segment.EndOffset
 	}

@@ -44,6 +44,7 @@ type Task struct {
 	reserved  reservations
 	sealing   sealing
 	packing   packing
+	losses    losses
 	wake      chan struct{} // has room for one: there may be something to do
 	// awaited is the end of the oldest sealed segment that has to wait for the high watermark; 0 if there is none.
 	awaited atomic.Int64
@@ -82,6 +83,7 @@ func (t *Task) Advanced() {
 func (t *Task) Run(ctx context.Context) {
 	delay := newBackoff(t.random)
 	for {
+		t.checkLosses()
 		wait, err := t.round(ctx)
 		wake := t.wake
 		switch {

@@ -151,6 +151,9 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	if err := p.compare(ctx, wanted, from, next); err != nil {
 		return 0, false, err
 	}
+	if err := p.findLost(ctx, tree, segments); err != nil {
+		return 0, false, err
+	}
 	if p.Progress().Depth == Listing {
 		return next, end, nil
 	}
@@ -160,6 +163,30 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 		}
 	}
 	return next, end, nil
+}
+
+// findLost reports the lost offsets of some segments.
+func (p *partition) findLost(ctx context.Context, tree *manifest.Tree, segments []command.SegmentEntry) error {
+	for _, entry := range segments {
+		if !manifest.HasLost(entry) {
+			continue
+		}
+		key := tree.Key(entry).String()
+		ranges, err := tree.Lost(ctx, max(entry.BaseOffset, tree.ShownStart), entry.EndOffset)
+		if errors.Is(err, objectstore.ErrUnavailable) || ctx.Err() != nil {
+			return cmp.Or(err, ctx.Err())
+		}
+		if err != nil {
+			p.find(Lost, entry, key, "some of its offsets are lost: "+err.Error())
+		}
+		for _, lost := range ranges {
+			p.report(Finding{
+				Kind: Lost, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: lost.BaseOffset,
+				EndOffset: lost.EndOffset, Key: key, Detail: lost.String(),
+			})
+		}
+	}
+	return nil
 }
 
 // compare holds a window of the manifest against listings: those of all clusters that have written to the topic.
@@ -379,6 +406,9 @@ func (p *partition) report(finding Finding) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	same := func(f Finding) bool { return f.Kind == finding.Kind && f.Key == finding.Key }
+	if finding.Kind == Lost { // an object may have several ranges
+		same = func(f Finding) bool { return f == finding }
+	}
 	if slices.ContainsFunc(p.progress.Findings, same) {
 		return
 	}

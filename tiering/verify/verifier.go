@@ -81,10 +81,11 @@ const (
 	Damaged  Kind = "damaged"  // its bytes are not what was put
 	Unknown  Kind = "unknown"  // nothing refers to it, and nobody is about to delete it
 	Manifest Kind = "manifest" // a sealed part of the manifest cannot be read: what it lists is not looked at
+	Lost     Kind = "lost"     // it lacks records that were corrupt before their upload
 )
 
 // Kinds lists them.
-func Kinds() []Kind { return []Kind{Missing, Size, Damaged, Unknown, Manifest} }
+func Kinds() []Kind { return []Kind{Missing, Size, Damaged, Unknown, Manifest, Lost} }
 
 // Finding is one thing that is wrong.
 type Finding struct {

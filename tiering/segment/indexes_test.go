@@ -1,18 +1,17 @@
-package rewrite
+package segment
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Look-ups by the indexes of a rewritten segment begin at a batch from which on the wanted record is found, and not far
 // from it.
 func TestIndexesLeadToTheRightBatch(t *testing.T) {
 	const base = 1000
-	var x indexes
+	var x Indexes
 	type place struct{ position, first, last, timestamp int64 }
 	var batches []place
 	position := int64(0)
@@ -20,14 +19,14 @@ func TestIndexesLeadToTheRightBatch(t *testing.T) {
 		first := int64(base - 2 + 10*i) // the first one begins before the range, and between all of them is a hole
 		timestamp := int64(5000 + 10*(i^3))
 		batch := builtAt(first, timestamp, 3)
-		x.add(batch, position, base)
+		x.Add(batch, position, base)
 		batches = append(batches, place{position, first, first + 2, timestamp + 2})
 		position += int64(len(batch))
 	}
-	tail := &segment.Tail{IndexBaseOffset: base, OffsetIndex: x.offsets, TimeIndex: x.times}
-	entries := len(x.offsets) / 8
-	if most := int(position/indexBytes) + 1; entries < most/2 || entries > most || len(x.times) == 0 {
-		t.Fatalf("%d entries and %d of times for %d bytes", entries, len(x.times)/12, position)
+	tail := &Tail{IndexBaseOffset: base, OffsetIndex: x.Offsets, TimeIndex: x.Times}
+	entries := len(x.Offsets) / 8
+	if most := int(position/indexBytes) + 1; entries < most/2 || entries > most || len(x.Times) == 0 {
+		t.Fatalf("%d entries and %d of times for %d bytes", entries, len(x.Times)/12, position)
 	}
 	for i, wanted := range batches {
 		from := tail.Position(wanted.last)

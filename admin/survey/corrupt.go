@@ -1,0 +1,23 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/admin/health"
+)
+
+// corrupt lists the topics with offsets that were corrupt before their upload.
+func (w *Watch) corrupt(ctx context.Context) []health.Trouble {
+	ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
+	defer cancel()
+	lost := troubles{}
+	for _, loss := range w.Tier.Losses(ctx) {
+		where := loss.Partition.String()
+		if len(loss.Ranges) > 0 {
+			where = fmt.Sprintf("offsets %d to %d of %s", loss.Ranges[0].BaseOffset, loss.Ranges[0].EndOffset-1, where)
+		}
+		lost.add(health.Trouble{Name: loss.Partition.Topic, Reason: where})
+	}
+	return lost.list()
+}

@@ -1,0 +1,192 @@
+package segment
+
+import (
+	"context"
+	"io"
+	"sort"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// Salvage is New for a local segment that is corrupt. The object has the intact batches that reach into the tail's
+// range, new indexes, and the offsets of all other batches as Lost. The tail's DataBytes and OffsetIndex are those of
+// the whole segment; the index may be wrong or empty.
+func Salvage(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
+	s := &salvager{ctx: ctx, data: data, tail: &tail, next: tail.IndexBaseOffset, kept: pieces{source: data}}
+	if err := s.run(); err != nil {
+		return nil, err
+	}
+	tail.DataBytes, tail.OffsetIndex, tail.TimeIndex, tail.Lost = s.kept.size, s.indexes.Offsets, s.indexes.Times, s.lost
+	return New(ctx, &s.kept, tail)
+}
+
+// salvager walks a corrupt segment.
+type salvager struct {
+	ctx  context.Context
+	data io.ReaderAt
+	tail *Tail
+
+	window   []byte // a part of the data
+	windowAt int64
+	next     int64 // the offset after the last intact batch
+	skipped  bool  // bytes were skipped since that batch
+
+	kept    pieces
+	indexes Indexes
+	lost    []Lost
+}
+
+func (s *salvager) run() error {
+	for position, aligned := int64(0), true; position < s.tail.DataBytes; {
+		header, found, err := s.header(position)
+		if found && !aligned {
+			found, err = s.leadsToBoundary(position)
+		}
+		if found {
+			found, err = s.hasChecksum(position, header)
+		}
+		if err != nil {
+			return err
+		}
+		if aligned = found; !found {
+			position, s.skipped = position+1, true
+			continue
+		}
+		if found, err = s.isInOrder(position, header); err != nil {
+			return err
+		}
+		if found {
+			s.keep(position, header)
+		}
+		position, s.skipped = position+int64(header.Size()), !found
+	}
+	s.loseUpTo(s.tail.EndOffset)
+	return nil
+}
+
+// read returns bytes that are valid until the next call.
+func (s *salvager) read(position, size int64) ([]byte, error) {
+	if position < s.windowAt || position+size > s.windowAt+int64(len(s.window)) {
+		want := min(max(size, scanBufferBytes), s.tail.DataBytes-position)
+		if int64(cap(s.window)) < want {
+			s.window = make([]byte, want)
+		}
+		s.window, s.windowAt = s.window[:want], position
+		if err := s.ctx.Err(); err != nil {
+			return nil, err
+		}
+		if err := readFull(s.data, s.window, position); err != nil {
+			return nil, err
+		}
+	}
+	return s.window[position-s.windowAt:][:size], nil
+}
+
+// header returns a copy of the header at a position, if a batch of this segment could start there.
+func (s *salvager) header(position int64) (header record.Batch, found bool, err error) {
+	if s.tail.DataBytes-position < record.HeaderSize {
+		return nil, false, nil
+	}
+	if header, err = s.read(position, record.HeaderSize); err != nil {
+		return nil, false, err
+	}
+	if header.BaseOffset() < s.next || header.BaseOffset() >= s.tail.EndOffset || header.LastOffsetDelta() < 0 ||
+		header.NextOffset() > s.tail.EndOffset || !s.fits(position, header) {
+		return nil, false, nil
+	}
+	return append(record.Batch(nil), header...), true, nil
+}
+
+// fits reports whether a header has a valid length that ends within the data.
+func (s *salvager) fits(position int64, header []byte) bool {
+	size, err := record.SizeOf(header)
+	return err == nil && int64(size) <= s.tail.DataBytes-position
+}
+
+func (s *salvager) hasChecksum(position int64, header record.Batch) (bool, error) {
+	batch, err := s.read(position, int64(header.Size()))
+	return err == nil && record.Batch(batch).VerifyCRC() == nil, err
+}
+
+// leadsToBoundary reports whether the lengths of the batches from a position on lead to an indexed position or to the
+// end of the data. That rejects a batch that is only the value of a record.
+func (s *salvager) leadsToBoundary(position int64) (bool, error) {
+	for entries := s.tail.offsetEntries(); position < s.tail.DataBytes; {
+		at := sort.Search(entries, func(i int) bool { return s.tail.offsetEntry(i).position >= position })
+		if at < entries && s.tail.offsetEntry(at).position == position {
+			return true, nil
+		}
+		if s.tail.DataBytes-position < record.HeaderSize {
+			return false, nil
+		}
+		header, err := s.read(position, record.HeaderSize)
+		if err != nil || !s.fits(position, header) {
+			return false, err
+		}
+		position += int64(record.Batch(header).Size())
+	}
+	return true, nil
+}
+
+// isInOrder checks the base offset, which the checksum does not cover. One that leaves a gap is too high if the next
+// batch is intact and overlaps this one.
+func (s *salvager) isInOrder(position int64, header record.Batch) (bool, error) {
+	if header.BaseOffset() == s.next {
+		return true, nil
+	}
+	position += int64(header.Size())
+	following, found, err := s.header(position)
+	if !found || following.BaseOffset() >= header.NextOffset() {
+		return true, err
+	}
+	intact, err := s.hasChecksum(position, following)
+	return !intact, err
+}
+
+func (s *salvager) keep(position int64, header record.Batch) {
+	s.loseUpTo(header.BaseOffset())
+	if s.next = header.NextOffset(); s.next > s.tail.BaseOffset {
+		s.indexes.Add(header, s.kept.size, s.tail.IndexBaseOffset)
+		s.kept.add(extent{position, int64(header.Size())})
+	}
+}
+
+// loseUpTo records the offsets that the skipped bytes may have had.
+func (s *salvager) loseUpTo(end int64) {
+	if base := max(s.next, s.tail.BaseOffset); s.skipped && base < end {
+		s.lost = append(s.lost, Lost{BaseOffset: base, EndOffset: end})
+	}
+}
+
+// pieces reads ranges of a source as if they were adjacent.
+type pieces struct {
+	source  io.ReaderAt
+	extents []extent
+	size    int64
+}
+
+func (p *pieces) add(next extent) {
+	p.size += next.size
+	if last := len(p.extents) - 1; last >= 0 && p.extents[last].position+p.extents[last].size == next.position {
+		p.extents[last].size += next.size
+		return
+	}
+	p.extents = append(p.extents, next)
+}
+
+func (p *pieces) ReadAt(dst []byte, position int64) (n int, err error) {
+	for _, piece := range p.extents {
+		if position >= piece.size {
+			position -= piece.size
+			continue
+		}
+		part := dst[n:][:min(int64(len(dst)-n), piece.size-position)]
+		if err := readFull(p.source, part, piece.position+position); err != nil {
+			return n, err
+		}
+		if n, position = n+len(part), 0; n == len(dst) {
+			return n, nil
+		}
+	}
+	return n, io.EOF
+}

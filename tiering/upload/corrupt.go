@@ -1,0 +1,100 @@
+package upload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// losses is what a task knows of lost offsets in its partition's remote segments.
+type losses struct {
+	any     atomic.Bool
+	version int64 // of the tier state that was checked last; only Run uses it
+}
+
+// HasLostOffsets reports whether the remote segments may have lost offsets.
+func (t *Task) HasLostOffsets() bool { return t.losses.any.Load() }
+
+// checkLosses updates HasLostOffsets if the manifest has changed.
+func (t *Task) checkLosses() {
+	partition, found := t.options.Metadata.Image().PartitionByID(t.partition.ID)
+	if !found || partition.Tier == nil || partition.Tier.Version == t.losses.version {
+		return
+	}
+	if _, items, err := t.options.Metadata.Items(t.partition.ID); err == nil { // otherwise the next round checks
+		t.losses.any.Store(manifest.HasLost(items...))
+		t.losses.version = partition.Tier.Version
+	}
+}
+
+// maySalvage returns nil if the corrupt batches of a segment may be given up, or else the reason not to.
+func (t *Task) maySalvage() error {
+	img := t.options.Metadata.Image()
+	partition, found := img.PartitionByID(t.partition.ID)
+	if !found {
+		if partition, found = img.DeletedPartition(t.partition.ID); !found {
+			return errFenced
+		}
+	}
+	if len(partition.Replicas) > 1 {
+		return errOtherReplicas
+	}
+	return command.NeedLevel("the upload of its intact batches", command.Level9, img.FeatureLevel(command.Feature))
+}
+
+var errOtherReplicas = errors.New("another replica may have an intact copy; if none has, reassign the partition to " +
+	"this broker alone, which gives up the corrupt batches")
+
+// blockedBy returns an error if the next segment to upload from an offset is corrupt.
+func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
+	for _, s := range segments {
+		if s.EndOffset <= from {
+			continue
+		}
+		if s.Damaged {
+			return fmt.Errorf("uploads wait at the corrupt segment [%d, %d): %s", s.BaseOffset, s.EndOffset, reason.Error())
+		}
+		break
+	}
+	return nil
+}
+
+// salvage makes an object of the intact batches of a corrupt segment.
+func (t *Task) salvage(ctx context.Context, files storage.SegmentFiles, tail segment.Tail) (*segment.Object, error) {
+	tail.DataBytes, tail.OffsetIndex = files.Data.Size(), files.OffsetIndex
+	object, err := segment.Salvage(ctx, files.Data, tail)
+	if err != nil {
+		return nil, err
+	}
+	for _, lost := range object.Tail.Lost {
+		t.logger().Error("records are lost: uploading a corrupt segment without them", "segment", tail.IndexBaseOffset,
+			"base", lost.BaseOffset, "end", lost.EndOffset)
+	}
+	return object, nil
+}
+
+// dropCorrupt deletes the local segments up to the last corrupt one that is uploaded, if no replica can replace them.
+// The bucket then serves the intact batches, which the local segment does not.
+func (t *Task) dropCorrupt(log *storage.Log, tier image.TierState) error {
+	if log.Damage() == nil || t.maySalvage() != nil {
+		return nil
+	}
+	end := int64(0)
+	for _, s := range log.Segments() {
+		if s.Damaged && s.EndOffset <= tier.End {
+			end = s.EndOffset
+		}
+	}
+	if end == 0 {
+		return nil
+	}
+	_, err := log.MoveLocalStart(end, "corrupt segment")
+	return err
+}
