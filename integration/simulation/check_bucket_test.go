@@ -23,7 +23,7 @@ const retryTimeout = 6 * time.Minute
 func bucketInOrder(a *actor) {
 	a.on(checking, func(a *actor) {
 		a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
-		for _, finding := range a.verifyBucket().Findings {
+		for _, finding := range a.verifyBucket(a.bucket, verify.Tails).Findings {
 			if finding.Kind != verify.Unknown || !a.observer.wasReset() { // a restore leaves objects behind
 				a.failf("the verification of the bucket has found %+v", finding)
 			}
@@ -32,13 +32,13 @@ func bucketInOrder(a *actor) {
 }
 
 // verifyBucket runs a verifier beside the cluster, since the HTTP API may require a login.
-func (a *actor) verifyBucket() verify.Progress {
+func (a *actor) verifyBucket(bucket objectstore.Bucket, depth verify.Depth) verify.Progress {
 	inspector := product.Inspect(a.nodeOf(a.sample().image.Controller).serving())
 	verifier := verify.New(verify.Options{
-		Logger: slog.New(slog.DiscardHandler), ClusterID: inspector.Image().ClusterID, Bucket: a.bucket,
+		Logger: slog.New(slog.DiscardHandler), ClusterID: inspector.Image().ClusterID, Bucket: bucket,
 		Metadata: currentMetadata{inspector}, Manifests: a.manifests(inspector), Store: noStore{},
 	})
-	a.must("start a verification", verifier.Start(verify.Request{Depth: verify.Tails}))
+	a.must("start a verification", verifier.Start(verify.Request{Depth: depth}))
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	a.behind.Go(func() { verifier.Run(ctx) })

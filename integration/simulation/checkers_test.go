@@ -33,6 +33,8 @@ func checkers() []part {
 		{name: "erasures-restored", chance: 0.5, needs: []string{"erasure"}, begin: erasuresRestored},
 		{name: "schemas-agree", chance: 1, needs: []string{"schemas"}, begin: schemasAgree},
 		{name: "schemas-restored", chance: 0.7, needs: []string{"schemas"}, begin: schemasRestored},
+		{name: "slow-uploads", chance: 1, needs: []string{"slow-link"}, begin: slowUploadsFinish},
+		{name: "damaged-objects", chance: 0.3, needs: []string{"observer", "tiered-storage"}, begin: damagedObjects},
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},
 	}
 }

@@ -26,6 +26,7 @@ const (
 	portBlocked  conditionKind = "port blocked" // other nodes cannot connect to its broker listener
 	misdirected  conditionKind = "addresses swapped"
 	bucketAway   conditionKind = "bucket failing" // for node, or with nil for all
+	bucketSlow   conditionKind = "bucket slow"    // always together with bucketAway
 	clockStepped conditionKind = "clock stepped"
 )
 

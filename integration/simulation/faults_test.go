@@ -41,6 +41,7 @@ func faults() []part {
 
 		{name: "bucket-outage", chance: 0.35, strike: bucketOutage},
 		{name: "long-bucket-outage", chance: 0.05, strike: longBucketOutage},
+		{name: "slow-link", chance: 0.25, needs: []string{"tiered-storage"}, strike: slowLink},
 		{name: "lost-bucket", chance: 0.2, strike: lostBucket},
 		{name: "lost-uploader", chance: 0.6, needs: []string{"undo-topics"}, strike: lostUploader},
 		{name: "clock-step", chance: 0.2, strike: clockStep},

@@ -1,0 +1,90 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// slowLink makes the transfers of one node or of all share a link, on which a segment takes seconds to minutes.
+func slowLink(e *episode) {
+	var n *node
+	if e.random.IntN(3) == 0 {
+		n = e.target(e.nodes())
+	}
+	when := objectstore.Always()
+	if e.random.IntN(2) == 0 { // checkpoints pass, so that commits do not wait for them
+		when = objectstore.KeyContains("/seg/")
+	}
+	link := objectstore.NewLink(oneOf[int64](e.random, 500, 2000, 20_000))
+	defer e.afflict(bucketSlow, nil, nil)()
+	defer e.breakBucket(n, objectstore.Rule{When: when, Then: objectstore.Over(link)})()
+	time.Sleep(upTo(e.random, 30*time.Second))
+	e.last(nil)
+}
+
+const uploadOutlasted = "an upload took longer than its deadline, and finished"
+
+// slowUploadsFinish checks that no upload times out while the link is the only fault. bucketInOrder checks that the
+// backlog is uploaded.
+func slowUploadsFinish(a *actor) {
+	a.equip = append(a.equip, func(n *node, d *firn.Dependencies) { d.Bucket = &timedUploads{d.Bucket, a, n} })
+}
+
+// timedUploads watches the segment uploads of a node.
+type timedUploads struct {
+	objectstore.Bucket
+	a *actor
+	n *node
+}
+
+func (b *timedUploads) Unwrap() objectstore.Bucket { return b.Bucket }
+
+func (b *timedUploads) Put(ctx context.Context, key string, body io.ReaderAt, size int64,
+	options objectstore.PutOptions,
+) error {
+	if !strings.HasSuffix(key, ".seg") {
+		return b.Bucket.Put(ctx, key, body, size, options)
+	}
+	begun, img := time.Now(), b.a.newestImage()
+	err := b.Bucket.Put(ctx, key, body, size, options)
+	took := time.Since(begun)
+	if took < time.Second {
+		return err
+	}
+	config, configErr := b.n.config()
+	b.a.must("load the configuration", configErr)
+	if err == nil && took > config.Tier.UploadDeadline {
+		b.a.reach(uploadOutlasted, 1)
+	}
+	promised := img != nil && img.FeatureLevel(command.Feature) >= command.Level9 &&
+		img.Controller == b.a.newestImage().Controller && b.a.onlySlowSince(begun.Add(-5*b.a.session))
+	if err != nil && promised && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		b.a.failf("the upload of %s by %v has timed out after %v on a working link: %v", key, b.n, took,
+			context.Cause(ctx))
+	}
+	return err
+}
+
+// onlySlowSince reports whether slow links were the only faults since a time.
+func (s *simulation) onlySlowSince(from time.Time) bool {
+	outages := 0
+	for _, c := range s.conditions() {
+		switch {
+		case !c.until.IsZero() && c.until.Before(from):
+		case c.kind == bucketAway:
+			outages++
+		case c.kind == bucketSlow:
+			outages--
+		default:
+			return false
+		}
+	}
+	return outages == 0
+}
