@@ -208,6 +208,9 @@ func encodePartition(partition *image.Partition) []byte {
 	if len(partition.SourceEpochs) > 0 {
 		version = recordVersion3
 	}
+	if partition.Deleted != (image.Deletion{}) {
+		version = recordVersion4
+	}
 	dst := []byte{version}
 	dst = binary.AppendVarint(dst, int64(partition.Leader))
 	dst = binary.AppendVarint(dst, int64(partition.Epoch))
@@ -227,11 +230,15 @@ func encodePartition(partition *image.Partition) []byte {
 	if version == recordVersion2 {
 		return dst
 	}
-	return command.AppendEpochStarts(dst, partition.SourceEpochs)
+	dst = command.AppendEpochStarts(dst, partition.SourceEpochs)
+	if version == recordVersion3 {
+		return dst
+	}
+	return binary.AppendVarint(binary.AppendVarint(dst, partition.Deleted.Offset), int64(partition.Deleted.Epoch))
 }
 
 func parsePartitionRecord(value []byte) (image.Partition, error) {
-	return parseVersions("a partition", value, recordVersion3, func(c *command.Cursor, version uint8) image.Partition {
+	return parseVersions("a partition", value, recordVersion4, func(c *command.Cursor, version uint8) image.Partition {
 		partition := image.Partition{
 			Leader:         c.Broker(),
 			Epoch:          c.LeaderEpoch(),
@@ -248,6 +255,9 @@ func parsePartitionRecord(value []byte) (image.Partition, error) {
 		}
 		if version > recordVersion2 {
 			partition.SourceEpochs = c.EpochStarts()
+		}
+		if version > recordVersion3 {
+			partition.Deleted = image.Deletion{Offset: c.Int64(), Epoch: c.LeaderEpoch()}
 		}
 		return partition
 	})

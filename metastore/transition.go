@@ -89,6 +89,8 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 	case command.HideRecords, command.ExpireHidden, command.ShowRecords, command.DropRecords, command.ClampHidden,
 		command.DelayCleaner:
 		return t.applyHidden(cmd)
+	case command.RecordLogStart:
+		return nil, t.recordLogStart(cmd)
 	case command.TierCleaned:
 		return t.tierCleaned(cmd)
 	case command.Seal:

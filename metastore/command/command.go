@@ -67,6 +67,7 @@ const (
 	TypeChangeLink          Type = 80
 	TypeFollowLink          Type = 81
 	TypeRaiseLeaderEpochs   Type = 82
+	TypeRecordLogStart      Type = 93
 	TypeRequestDigests      Type = 96
 	TypeReportDigests       Type = 97
 	TypeRenewUpload         Type = 98
@@ -134,6 +135,7 @@ func (t Type) String() string {
 		TypeChangeLink:          "change_link",
 		TypeFollowLink:          "follow_link",
 		TypeRaiseLeaderEpochs:   "raise_leader_epochs",
+		TypeRecordLogStart:      "record_log_start",
 		TypeRequestDigests:      "request_digests",
 		TypeReportDigests:       "report_digests",
 	}
@@ -324,6 +326,8 @@ func readTierBody(kind Type, version uint8, c *Cursor) Command {
 		return readCheckpointWritten(c)
 	case TypeTierCleaned:
 		return readTierCleaned(c)
+	case TypeRecordLogStart:
+		return RecordLogStart{Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), Start: c.Int64()}
 	case TypeEmptyTier:
 		return EmptyTier{
 			Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), Start: c.Int64(), ElapsedMs: c.Int64(),

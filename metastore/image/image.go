@@ -153,6 +153,15 @@ type Partition struct {
 	Adding, Removing []kafka.BrokerID
 	// SourceEpochs are the leader epochs of an attached partition's records, as far as they are known.
 	SourceEpochs []EpochStart
+	// Deleted is the last DeleteRecords that some replica may have missed. It matters only while Tier is nil.
+	Deleted Deletion
+}
+
+// Deletion says that the records below Offset are deleted, if they were written in Epoch or earlier. Later ones can
+// have the same offsets after an unclean election. The zero value deletes nothing.
+type Deletion struct {
+	Offset int64
+	Epoch  kafka.LeaderEpoch
 }
 
 // Minimum is how many replicas must be in sync for records to be committed. Until the controller has said so, that is
