@@ -140,13 +140,34 @@ func restoreAfterSwitchingOff(t *testing.T, undo bool) {
 		if len(s.objects()) < 10 {
 			t.Fatal("the objects are gone too early to be mistaken")
 		}
-		if undo { // the remote segments stay, and all their records are hidden
-			start = remoteEnd
+		wantEnd := start
+		if undo { // the remote segments stay for the wait, so the restore cancels the disabling
+			wantEnd = remoteEnd
 		}
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{})
-		if first, end := s.offsetAt("events", earliest), s.offsetAt("events", latest); first != start || end != start {
-			t.Errorf("the log is [%d, %d), and should be empty at %d", first, end, start)
+		if first, end := s.offsetAt("events", earliest), s.offsetAt("events", latest); first != start || end != wantEnd {
+			t.Errorf("the log is [%d, %d), want [%d, %d)", first, end, start, wantEnd)
 		}
+	})
+}
+
+func TestARestoreCancelsAnUnfinishedDisablingOfTieredStorage(t *testing.T) {
+	run(t, 50, fewJournals, func(s *scenario) {
+		s.createTopic("events", 1, tiered(map[string]string{"local.retention.ms": "-2"}))
+		sent := s.produceTimed("events", 0, 2000)
+		s.eventually("the records are uploaded", func() bool { return s.offsetAt("events", latestTiered) > 1800 })
+		s.sleep(time.Minute)
+		remoteEnd := s.offsetAt("events", latestTiered) + 1
+		s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		s.checkpointed()
+		s.loseDisks()
+		if report := s.restore(firn.RestoreOptions{}); !report.Topics[0].TieredAgain {
+			t.Errorf("the report has %+v", report.Topics)
+		}
+		s.sleep(time.Hour)
+		expectSame(t, s.read("events", 0, 0), sent[:remoteEnd])
+		s.produceTimed("events", int(remoteEnd), 500)
+		s.eventually("uploads continue", func() bool { return s.offsetAt("events", latestTiered) > remoteEnd })
 	})
 }

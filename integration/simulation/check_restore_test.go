@@ -86,7 +86,7 @@ func (a *actor) takeBackup() *backup {
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
 		for _, p := range placedIn(img) {
 			topic, _ := img.Heading(p.topic)
-			if p.Tier == nil || p.Tier.Segments == 0 || topic.Configs["remote.storage.enable"] == "false" {
+			if p.Tier == nil || p.Tier.Segments == 0 {
 				continue
 			}
 			remote, err := a.readRemote(process, p.id, 0)
@@ -199,12 +199,18 @@ func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.No
 }
 
 func (a *actor) restoreAndCompare(b *backup, rewind bool) {
+	saved, err := checkpoint.Read(context.Background(), b.bucket, b.cluster)
+	a.must("read the checkpoint of the backup", err)
 	restored, report := a.startRestored(b, rewind)
 	ends := map[kafka.TopicPartition]firn.RestoredPartition{}
 	for _, topic := range report.Topics {
 		for _, p := range topic.Partitions {
 			ends[kafka.TopicPartition{Topic: topic.Name, Partition: p.Partition}] = p
 			a.reach(restoreFoundSegments, p.Found)
+			if configs := b.configs[topic.Name]; configs != nil && p.Segments > 0 && !settings.IsTiered(configs) {
+				b.configs[topic.Name] = maps.Clone(configs)
+				b.configs[topic.Name]["remote.storage.enable"] = "true" // the restore cancels the disabling
+			}
 		}
 	}
 	time.Sleep(time.Second) // hidden records that are due wake retention
@@ -215,12 +221,11 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		}
 	}
 	for _, log := range b.logs {
-		// Settings are as of the checkpoint. If tiered storage was still disabled then, the remote segments are deleted.
 		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.
 		_, deleted := img.Deleted(log.id.ID)
 		topic, _ := img.Heading(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
-		if !deleted && !unsaved && topic.Configs["remote.storage.enable"] != "false" {
+		if !deleted && !unsaved && !uploadedAfterDisabling(saved, log) {
 			a.expectRestoredLog(log, ends[log.name()], a.retainedFrom(img, log, ends[log.name()].Start))
 		}
 	}
@@ -234,6 +239,16 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	}
 	a.must("stop the restored node", restored.Stop(context.Background()))
 	a.reach(restoreRewound, len(report.Rewinds))
+}
+
+// uploadedAfterDisabling reports whether a partition got its remote segments after a checkpoint in which its tiered
+// storage was disabled: by an upload that was in progress, or as the last upload of a deleted topic.
+func uploadedAfterDisabling(saved *checkpoint.Checkpoint, log remoteLog) bool {
+	return slices.ContainsFunc(saved.Topics, func(t checkpoint.Topic) bool {
+		at := int(log.id.Partition)
+		return t.ID == log.id.ID && !settings.IsTiered(t.Configs) &&
+			(log.undone || at >= len(t.Partitions) || t.Partitions[at].Segments == 0)
+	})
 }
 
 // restoredLog passes the log of the restored node to the run's log.

@@ -45,6 +45,8 @@ type RestoredTopic struct {
 	ID         string              `json:"topic_id"`
 	Tiered     bool                `json:"tiered"`
 	Partitions []RestoredPartition `json:"partitions"`
+	// TieredAgain says that tiered storage was being disabled, and that the restore enables it again.
+	TieredAgain bool `json:"tiered_again,omitempty"`
 }
 
 // RestoredPartition is a partition that comes back with the offsets from Start up to, and without, End.
@@ -111,6 +113,7 @@ func timeText(ms int64) string {
 func restoredTopic(topic *plan.Topic) RestoredTopic {
 	restored := RestoredTopic{
 		Name: topic.Name, ID: topic.ID.String(), Tiered: topic.Tiered, Partitions: []RestoredPartition{},
+		TieredAgain: topic.TieredAgain,
 	}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]

@@ -74,18 +74,12 @@ func fences(img *image.Image, lost []kafka.BrokerID) map[kafka.TopicIDPartition]
 	return epochs
 }
 
-// keepTiered cancels each unfinished disabling of tiered storage. It would delete the records that no replica has on
-// its disk, and the replicas that had them may be lost.
+// keepTiered cancels each unfinished disabling of tiered storage, and reports it.
 func (c *Continued) keepTiered(topics []Topic) {
-	const enable = "remote.storage.enable"
 	for i := range topics {
-		topic := &topics[i]
-		if strings.EqualFold(strings.TrimSpace(topic.Configs[enable]), "false") &&
-			slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return p.Segments > 0 }) {
-			topic.Configs = maps.Clone(topic.Configs)
-			topic.Configs[enable] = "true"
+		if topics[i].cancelDisabling(); topics[i].TieredAgain {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("Tiered storage was being disabled for topic %s. The recovery "+
-				"enables it again, because the bucket may have the only copy.", topic.Name))
+				"enables it again, because the bucket may have the only copy.", topics[i].Name))
 		}
 	}
 }

@@ -67,6 +67,8 @@ type Topic struct {
 	Partitions []Partition
 	// ReplicationFactor is as in checkpoint.Topic.
 	ReplicationFactor int16
+	// TieredAgain says that Configs cancel an unfinished disabling of tiered storage.
+	TieredAgain bool
 }
 
 // Partition is a partition as it would come back.
@@ -153,6 +155,9 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	}
 	if err := p.addTopics(ctx, topics); err != nil {
 		return nil, err
+	}
+	for i := range p.plan.Topics {
+		p.plan.Topics[i].cancelDisabling()
 	}
 	if len(options.Topics) == 0 {
 		p.plan.Erasures = read.Erasures
@@ -324,14 +329,15 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	return p.findLost(ctx, topic, tp, to)
 }
 
-// rollForward finds what is newer than the checkpoint. Where remote storage was switched off nothing is: what lies
-// there was removed from the log by that and has not been collected yet. It is switched on again in a checkpoint first.
+// rollForward finds what is newer than the checkpoint. Once disabling tiered storage has emptied a partition, nothing
+// is: its objects only wait to be collected. Tiered storage is enabled again in a checkpoint before the next upload.
 func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint.Edge) (*checkpoint.Forward, error) {
 	settings, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
 	if err != nil {
 		return nil, err
 	}
-	if !settings.RemoteStorageEnable || isDone(p.uploads, edge.Partition.Partition) {
+	emptied := !settings.RemoteStorageEnable && topic.Partitions[edge.Partition.Partition].Segments == 0
+	if emptied || isDone(p.uploads, edge.Partition.Partition) {
 		return &checkpoint.Forward{Start: -1}, nil
 	}
 	forward, err := checkpoint.RollForward(ctx, p.bucket, edge)

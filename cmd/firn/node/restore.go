@@ -137,6 +137,12 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	if err := cli.Table(w, header, r.partitionRows()); err != nil {
 		return err
 	}
+	for _, topic := range r.Topics {
+		if topic.TieredAgain {
+			fmt.Fprintf(w, "Tiered storage was being disabled for topic %s. The restore enables it again, because the bucket "+
+				"has the only copy.\n", topic.Name)
+		}
+	}
 	r.writeDeleted(w)
 	r.writeDamage(w)
 	r.writeCompleteness(w)
