@@ -4,13 +4,10 @@ package integration
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // writeAt appends records with one timestamp to the topic "t", each in a batch of its own.
@@ -36,59 +33,23 @@ func (c *cluster) leadByANewReplica(remoteEnd int64) {
 	}
 }
 
-// recentBetweenOld leaves recent records at the offsets 50 to 199, which the leader has to look up in the bucket.
-func (c *cluster) recentBetweenOld() []*kgo.Record {
-	c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "3600000"}))
-	old := time.Now().Add(-2 * time.Hour)
-	sent := slices.Concat(c.writeAt(old, 0, 50), c.writeAt(time.Now(), 50, 150), c.writeAt(old, 200, 200))
-	c.leadByANewReplica(200)
-	return sent
-}
-
-func TestDisablingTieredStorageWaitsForTheBucketAndReportsNoFailedUpload(t *testing.T) {
-	for _, fault := range []objectstore.Fault{objectstore.Refuse(), objectstore.Stall()} {
-		t.Run(fault.String(), func(t *testing.T) {
-			inCluster(t, 1, 0, nil, func(c *cluster) {
-				logs := c.keepLogs()
-				c.voters, c.brokers = []int{4}, []string{address(4)}
-				c.begin(1, 2, 3, 4)
-				sent := c.recentBetweenOld()
-				c.breakBucket(&fault)
-				logs.take()
-				c.disableTier()
-				c.sleep(2 * time.Minute)
-				_, warnings := logs.take()
-				start := c.offsetAt("t", 0, earliest)
-				c.breakBucket(nil)
-				c.sleep(2 * time.Minute)
-				c.inSync("t")
-				expectEqual(t, "the log start offset during the outage", start, 0)
-				expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{50, 50, 50})
-				expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
-				expectSame(t, c.read("t", 0, 50), sent[50:])
-				if text := strings.Join(warnings, ""); strings.Contains(text, "failed to upload segments") ||
-					!strings.Contains(text, "cannot disable tiered storage") {
-					t.Errorf("the warnings are:\n%s", text)
-				}
-			})
-		})
-	}
-}
-
-func TestEnablingTieredStorageAgainDuringASlowLookupRemovesNoRecords(t *testing.T) {
+// The second remote segment has recent records. It protects the old ones after it, which are all that the leader has.
+func TestDisablingTieredStorageDeletesTheSegmentsThatLocalRetentionAllows(t *testing.T) {
 	besideController(t, nil, func(c *cluster) {
-		sent := c.recentBetweenOld()
-		await := c.holdUp(3, objectstore.On(objectstore.OpGet), 8*time.Second)
-		c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
-		await()
-		c.configure(1, "t", "remote.storage.enable=true")
-		c.sleep(time.Second)
-		expectEqual(t, "the log start offset once it is enabled", c.offsetAt("t", 0, earliest), 0)
-		c.sleep(time.Minute)
-		if start := c.offsetAt("t", 0, earliest); start != 0 {
-			t.Fatalf("a minute later the log starts at %d", start)
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "-2"}))
+		old := time.Now().Add(-2 * time.Hour)
+		sent := slices.Concat(c.writeAt(old, 0, 150), c.writeAt(time.Now(), 150, 50), c.writeAt(old, 200, 200))
+		c.leadByANewReplica(200)
+		c.configure(1, "t", "local.retention.ms=3600000")
+		c.disableTier()
+		c.inSync("t")
+		start := c.offsetAt("t", 0, earliest)
+		if start == 0 || start > 150 {
+			t.Fatalf("the log starts at %d", start)
 		}
-		expectSame(t, c.read("t", 0, 0), sent)
+		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{start, start, start})
+		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
+		expectSame(t, c.read("t", 0, start), sent[start:])
 	})
 }
 
@@ -119,10 +80,10 @@ func TestDisablingTieredStorageEndsIfTheFirstRecentRecordIsInsideABatch(t *testi
 		c.leadByANewReplica(20)
 		c.disableTier()
 		c.inSync("t")
-		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{10, 10, 10})
+		expectEqual(t, "the local log start offsets", c.localStarts(), [3]int64{})
 		expectEqual(t, "the last remote offset", c.offsetAt("t", 0, latestTiered), -1)
 		c.stop(1)
-		expectSame(t, c.read("t", 0, 10), sent[10:])
+		expectSame(t, c.read("t", 0, 0), sent)
 	})
 }
 

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,7 +68,7 @@ func (c *cluster) localStarts() (starts [3]int64) {
 
 func (c *cluster) disableTier() {
 	c.configure(1, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
-	c.sleep(time.Minute)
+	c.sleep(2 * time.Minute)
 }
 
 // Only broker 1 has the old records on its disk, and it need not be the leader.
@@ -108,6 +109,9 @@ func TestRemoteSegmentsStayWhileAReplicaNeedsThem(t *testing.T) {
 		c.disableTier()
 		if c.leaderEpoch("t", 0) != epoch || c.offsetAt("t", 0, latestTiered) < 0 {
 			t.Fatal("a replica has left an ISR without a spare one, or the remote segments are gone")
+		}
+		if said := c.expectHealth(4, "tier_disabling_waits"); !strings.Contains(said, "min.insync.replicas forbids") {
+			t.Errorf("health says %s", said)
 		}
 		c.stop(3)
 		c.configure(1, "t", "min.insync.replicas=2")

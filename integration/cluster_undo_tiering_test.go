@@ -16,6 +16,8 @@ func TestATopicThatWasDeletedWithTieredStorageDisabledComesBackTiered(t *testing
 		sent = append(sent, c.batches("t", 0, 300, 100)...)
 		c.within(20*time.Second, "the records are uploaded", func() bool { return c.tierOfT().End == 400 })
 		c.configure(4, "t", "remote.storage.enable=false")
+		c.sleep(time.Second) // the followers report their local logs
+		c.dropRemote("false")
 		c.awaitStart(300)
 		c.deleteTopic("t")
 		c.undoTopic("t", "")

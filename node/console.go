@@ -65,7 +65,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
 			Tier: p.reports.tier, Pins: pins,
 		}).Routes(),
-		p.reports.pack.Routes(), warehouseRoutes(b, h, deps),
+		p.reports.pack.Routes(), p.reports.drop.Routes(), warehouseRoutes(b, h, deps),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)

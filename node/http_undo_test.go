@@ -10,6 +10,19 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
+func TestDroppingRemoteRecordsNeedsAlterOnTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startSecuredNode(t)
+		for user, want := range map[string]int{
+			"viewer": http.StatusForbidden, "reader": http.StatusForbidden, "operator": http.StatusConflict,
+		} {
+			if status, body := n.call(user, "POST "+view.PathTier+"/cold/drop"); status != want {
+				t.Errorf("as %s: %d %s", user, status, body)
+			}
+		}
+	})
+}
+
 func TestUndoNeedsAlterOnTheClusterAndIsAudited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startSecuredNode(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/firnlog/firn/cluster/schemas"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
@@ -76,26 +77,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.peers = newPeers(b, deps)
 	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)
 	parts.OnStop(p.questions.Stop)
-	p.replicas = replica.NewManager(replica.Options{
-		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Hide: h.tier.Hide, Heavy: b.Heavy, Logger: b.Logger,
-		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
-		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
-		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
-		Registered:           p.membership.member.RegisteredIn,
-		ChangeISR:            p.membership.changeISR,
-		ReplicaLagTimeMax:    func() time.Duration { return b.Config.ReplicaLagTimeMax },
-		ReadByRack:           b.Config.ReadByRack,
-		InTouch:              p.membership.inTouch,
-		Layers:               b.Layers,
-		Registerer:           b.Registerer,
-		MaxPartitionSeries:   b.Config.Metrics.MaxPartitions,
-		Committed: func(tp kafka.TopicPartition) {
-			h.tier.Advanced(tp)
-			p.coordinators.HighWatermarkMoved(tp)
-		},
-		Seen:   func(tp kafka.TopicPartition) int64 { return p.coordinators.Applied(tp) },
-		Served: func() { p.coordinators.LeadJournals() },
-	})
+	p.replicas = newReplicas(b, h, p)
 	parts.OnStop(p.replicas.Drain)
 	h.tier.SetReplicas(p.replicas)
 	p.quotas = quota.New(b.Config.Quotas)
@@ -140,6 +122,33 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
 	p.eraser = newEraser(b, h, p)
 	return p
+}
+
+func newReplicas(b *base.Base, h *history, p *partitions) *replica.Manager {
+	return replica.NewManager(replica.Options{
+		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Hide: h.tier.Hide, Heavy: b.Heavy, Logger: b.Logger,
+		OpenTier: h.tier.OpenTier, HandOver: handOver(b), Propose: b.Meta.Propose,
+		BeyondLocalRetention: func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error) {
+			return p.upkeep.BeyondLocalRetention(ctx, tp, cfg, b.Now().UnixMilli())
+		},
+		FlushByPlaces:        b.Config.Log.FlushPolicy == config.FlushAuto,
+		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
+		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },
+		Registered:           p.membership.member.RegisteredIn,
+		ChangeISR:            p.membership.changeISR,
+		ReplicaLagTimeMax:    func() time.Duration { return b.Config.ReplicaLagTimeMax },
+		ReadByRack:           b.Config.ReadByRack,
+		InTouch:              p.membership.inTouch,
+		Layers:               b.Layers,
+		Registerer:           b.Registerer,
+		MaxPartitionSeries:   b.Config.Metrics.MaxPartitions,
+		Committed: func(tp kafka.TopicPartition) {
+			h.tier.Advanced(tp)
+			p.coordinators.HighWatermarkMoved(tp)
+		},
+		Seen:   func(tp kafka.TopicPartition) int64 { return p.coordinators.Applied(tp) },
+		Served: func() { p.coordinators.LeadJournals() },
+	})
 }
 
 func newPeers(b *base.Base, deps Dependencies) *peers.Client {

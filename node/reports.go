@@ -25,6 +25,7 @@ type reports struct {
 	attached   *attachments.API
 	tier       *adminhistory.Tier
 	pack       *adminhistory.Pack
+	drop       *adminhistory.Drop
 	compaction topics.Compaction
 	hidden     *hidden.Records
 	health     *overview.Health
@@ -53,7 +54,10 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
 			Leaders: leaders, Items: b.Meta.Items, StorageClass: class, Attachments: attached.Describe,
 		},
-		pack:       &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
+		pack: &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
+		drop: &adminhistory.Drop{
+			Image: b.Meta.Image, CatchUp: b.Meta.CatchUp, Brokers: p.questions, Replicas: p.replicas,
+		},
 		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
 		hidden: &hidden.Records{
 			Metadata: b.Meta, Layers: b.Layers, Brokers: p.questions, Manifests: h.tier.Manifests(),
@@ -81,6 +85,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	r.leaders.Serve()
 	r.tier.Serve()
 	r.pack.Serve()
+	r.drop.Serve()
 	r.compaction.Serve()
 	r.hidden.Serve()
 	survey.HealthRPC.Serve(nodes, r.watch.Report)

@@ -130,6 +130,23 @@ func Start(v PartitionState, now int64) (int64, []Loss, error) {
 	return c.start, c.lost, nil
 }
 
+// StartByLocalLimits is Start with the local limits in place of the total ones: disabling tiered storage may delete the
+// records below it. It does not depend on which records any disk has, and never passes the remote end.
+func StartByLocalLimits(v PartitionState, now int64) (int64, error) {
+	v.Limits.Ms, v.Limits.Bytes = v.Limits.LocalMs, v.Limits.LocalBytes
+	start, _, err := Start(v, now)
+	remoteEnd := v.RemoteEnd
+	if err != nil || len(v.Local) == 0 {
+		return min(start, remoteEnd), err
+	}
+	// A merged remote segment may span many local ones, so apply the limits at the local boundaries too. The records
+	// below those have no known age here, and go only if the local segments alone reach the size limit.
+	v.LogStart, v.RemoteEnd = start, v.Local[0].BaseOffset
+	v.Remote = []Segment{{EndOffset: v.RemoteEnd, MaxTimestamp: -1, LastAppendedAt: -1}}
+	start, _, err = Start(v, now)
+	return min(start, remoteEnd), err
+}
+
 // cursor goes through a log from its oldest segment on.
 type cursor struct {
 	state  PartitionState

@@ -190,6 +190,7 @@ func start(t testing.TB, d *disks, s setup) *broker {
 		}},
 		Random: rand.New(rand.NewPCG(1, 1)),
 	})
+	b.tier.SetReplicas(soleReplica{b})
 	b.meta.Watch(b.watch)
 	b.meta.Watch(b.tier.Apply)
 	b.run(ctx, b.tier.Run)

@@ -193,15 +193,19 @@ func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch k
 	return err
 }
 
-// openPaused creates the tier state of a partition that has had remote.log.copy.disable from the start. Otherwise the
-// first upload does that, and records cannot be hidden without it.
-func (m *Manager) openPaused(ctx context.Context, p *led) error {
+// OpenTier creates the tier state of a led partition unless it exists. It returns false if the nodes share no bucket:
+// then nothing is tiered.
+func (m *Manager) OpenTier(ctx context.Context, tp kafka.TopicIDPartition) (bool, error) {
+	p, err := m.led(tp)
+	if err == nil {
+		err = m.open(ctx, p)
+	}
+	return err == nil && p.tier.Version != 0, err
+}
+
+func (m *Manager) open(ctx context.Context, p *led) error {
 	if p.tier.Version != 0 || m.options.Shared != nil && !m.options.Shared(p.img) {
 		return nil
-	}
-	cfg, err := settings.ResolveTopic(p.topic.Configs, m.options.Layers(p.img).Lookup)
-	if err != nil || !cfg.RemoteStorageEnable || !cfg.RemoteCopyDisable {
-		return err
 	}
 	open := command.OpenTier{Partition: p.id, LeaderEpoch: p.epoch, Start: p.log.LogStartOffset()}
 	result, err := m.options.Metadata.Propose(ctx, open)
@@ -210,6 +214,19 @@ func (m *Manager) openPaused(ctx context.Context, p *led) error {
 	}
 	p.tier, _ = result.(image.TierState)
 	return nil
+}
+
+// openPaused creates the tier state of a partition that has had remote.log.copy.disable from the start. Otherwise the
+// first upload does that, and retention does not run without it.
+func (m *Manager) openPaused(ctx context.Context, p *led) error {
+	if p.tier.Version != 0 {
+		return nil
+	}
+	cfg, err := settings.ResolveTopic(p.topic.Configs, m.options.Layers(p.img).Lookup)
+	if err != nil || !cfg.RemoteStorageEnable || !cfg.RemoteCopyDisable {
+		return err
+	}
+	return m.open(ctx, p)
 }
 
 // cleanAfter returns what image.Undo.CleanAfterMs should be. A partition is marked while it is not compacted, so that

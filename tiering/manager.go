@@ -110,7 +110,7 @@ func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command
 	m.uploader.OnCommit(committed)
 }
 
-// SetReplicas is called before Run, by a broker that may lead partitions with several replicas.
+// SetReplicas is called before Run.
 func (m *Manager) SetReplicas(replicas upload.Replicas) { m.uploader.SetReplicas(replicas) }
 
 // SetCommits is called before Run.
@@ -165,13 +165,6 @@ func (m *Manager) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartit
 	storage.TimestampOffset, bool, error,
 ) {
 	return m.reader.OffsetForTimestamp(ctx, tp, timestamp)
-}
-
-// FirstWithoutTimestamps implements replica.RemoteLog.
-func (m *Manager) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (
-	int64, error,
-) {
-	return m.reader.FirstWithoutTimestamps(ctx, tp, from, to, since)
 }
 
 // MaxTimestamp implements replica.RemoteLog.

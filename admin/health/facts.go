@@ -65,6 +65,8 @@ type Report struct {
 	Lost []Trouble `json:",omitempty"`
 	// Corrupt are the partitions that it leads and that have offsets which were corrupt before their upload.
 	Corrupt []Trouble `json:",omitempty"`
+	// Disabling are the partitions that it leads and that keep remote segments although tiered storage is disabled.
+	Disabling []Trouble `json:",omitempty"`
 	// Search is nil if the node has not looked for records of partitions without a leader.
 	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.

@@ -25,7 +25,7 @@ func Judge(facts *Facts, sight Sight) view.Health {
 	for _, check := range []func(){
 		j.sickNodes,
 		j.quorum, j.brokers, j.metadata, j.disks, j.logs, j.partitions, j.bucket, j.occupants, j.uploads, j.hiddenOnDisk,
-		j.attachments, j.lastUploads, j.verification, j.certificates, j.cleaner, j.groups, j.delivery,
+		j.disabling, j.attachments, j.lastUploads, j.verification, j.certificates, j.cleaner, j.groups, j.delivery,
 		j.links, j.moves, j.placement, j.load, j.releases,
 		j.featureLevel, j.metadataDiffers, j.settingsDiffer, j.settingsIgnored, j.registry, j.tables, j.erasures,
 	} {

@@ -62,7 +62,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 		}
 	}
 	report.Delivery, report.Occupants, report.Lost = w.delivery(), w.Occupants(), w.lost()
-	report.Offline, report.SetAside = offline.list(), setAside.list()
+	report.Offline, report.SetAside, report.Disabling = offline.list(), setAside.list(), w.disabling()
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()

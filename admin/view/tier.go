@@ -58,6 +58,21 @@ type TierEntry struct {
 	MaxTimestamp int64  `json:"max_timestamp"` // largest timestamp of its records
 }
 
+// TierDrop lists the records that are given up so that the disabling of tiered storage can finish.
+type TierDrop struct {
+	Topic      string              `json:"topic"`
+	DryRun     bool                `json:"dry_run"`
+	Partitions []TierDropPartition `json:"partitions"` // those with such records, or with an error
+}
+
+// TierDropPartition is the range of offsets that a partition gives up.
+type TierDropPartition struct {
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"`              // exclusive: the new log start offset
+	Error     string `json:"error,omitempty"` // why the request failed for this partition
+}
+
 // Error is the body of an API response whose status is not 2xx.
 type Error struct {
 	Error string `json:"error"` // a description, whose wording may change

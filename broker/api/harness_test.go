@@ -283,10 +283,6 @@ func (f *fakeRemote) OffsetForTimestamp(context.Context, kafka.TopicIDPartition,
 	return f.byTime, f.found, nil
 }
 
-func (f *fakeRemote) FirstWithoutTimestamps(_ context.Context, _ kafka.TopicIDPartition, _, to, _ int64) (int64, error) {
-	return to, nil
-}
-
 func (f *fakeRemote) MaxTimestamp(context.Context, kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
 	return f.byTime, f.found, nil
 }

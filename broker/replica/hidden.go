@@ -62,16 +62,23 @@ func (p *Partition) moveLogStart(ctx context.Context, seen, offset int64, disabl
 	if p.Config().Hold {
 		return settings.HeldError(p.topicPartition.Topic)
 	}
-	if hide := p.manager.options.Hide; hide != nil && state.tier != nil {
+	tiered := state.tier != nil
+	// Until its upload task has run, a newly tiered partition has no tier state, without which nothing can be hidden.
+	if open := p.manager.options.OpenTier; open != nil && !tiered && p.Config().RemoteStorageEnable {
+		if tiered, err = open(ctx, p.id); err != nil {
+			return err
+		}
+	}
+	if hide := p.manager.options.Hide; hide != nil && tiered {
 		if hidden, err := hide(ctx, p.id, seen, offset, disabling); hidden || err != nil {
 			return err
 		}
 	}
-	return p.removeBelow(ctx, log, state, offset)
+	return p.removeBelow(ctx, log, tiered, offset)
 }
 
-func (p *Partition) removeBelow(ctx context.Context, log *storage.Log, state *leadership, offset int64) error {
-	if state.tier != nil {
+func (p *Partition) removeBelow(ctx context.Context, log *storage.Log, tiered bool, offset int64) error {
+	if tiered {
 		if err := p.manager.options.Remote.AdvanceStart(ctx, p.id, offset); err != nil {
 			return err
 		}

@@ -114,6 +114,12 @@ func (p *Partition) beginLeadership(previous, next *leadership, spec *image.Part
 	case goesOn:
 	case leads:
 		p.lead(previous, next)
+		if next.tier == nil && !next.linked() {
+			if err := p.repeatDeletion(spec.Deleted); err != nil {
+				p.manager.options.Logger.Error("failed to apply a DeleteRecords request that this replica had missed",
+					"partition", p.topicPartition.String(), "start", spec.Deleted.Offset, "err", err)
+			}
+		}
 		next.begin = p.log.EndOffset() // nothing is appended under an earlier epoch any more
 	default:
 		p.log.Follow(next.epoch)

@@ -154,7 +154,7 @@ func (c Copy) DropBelow(ctx context.Context, offset int64) error {
 	if offset > log.HighWatermark() {
 		return fmt.Errorf("%s is not committed up to offset %d: %w", c.topicPartition, offset, kafka.OffsetNotAvailable)
 	}
-	return c.removeBelow(ctx, log, state, offset)
+	return c.removeBelow(ctx, log, state.tier != nil, offset)
 }
 
 // sourceTruncation is a truncation that waits for the next leader epoch.

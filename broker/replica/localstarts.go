@@ -5,21 +5,17 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// An in-sync replica has every committed record, on its disk or in the bucket. So when tiered storage is disabled, the
-// remote segments stay until every replica has the whole remaining log on its disk. The leader collects the local log
-// start offsets, chooses the new log start offset, and has the replicas that start later re-replicated one at a time.
+// An in-sync replica has every committed record, on its disk or in the bucket. The leader collects the local log start
+// offsets, and has the replicas that lack records which the bucket does not keep re-replicated, one at a time.
 
 // localStarts is what a leader knows of the local logs of its followers. The mutex of followers guards it.
 type localStarts struct {
 	of     map[kafka.BrokerID]LocalStart // of the followers that have fetched in this leader epoch
 	chosen []kafka.BrokerID              // at most one: it is re-replicated next, which ends the leader epoch
-	warned string                        // the last warning
 }
 
 func (l *localStarts) note(follower kafka.BrokerID, start LocalStart) {
@@ -45,10 +41,14 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	spec, found := m.newest().PartitionByID(id)
-	if err != nil || !found || state.tier == nil || state.followers == nil || len(spec.ISR) < len(spec.Replicas) {
+	if err != nil || !found || state.tier == nil || len(spec.ISR) < len(spec.Replicas) {
 		return survey{}, false
 	}
 	s := survey{Partition: p, state: state, spec: spec}
+	if state.followers == nil {
+		s.starts = []int64{log.LocalLogStartOffset()}
+		return s, len(spec.Replicas) == 1
+	}
 	state.followers.mu.Lock()
 	defer state.followers.mu.Unlock()
 	for _, replica := range spec.Replicas {
@@ -66,128 +66,62 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	return s, true
 }
 
-// PrepareEmptyTier returns the log start offset of a replicated partition without its remote segments, once every
-// replica has all records from there on its disk. Until then each call takes the next step and returns false.
-func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (
-	start int64, ready bool, err error,
-) {
-	s, known := m.survey(id)
-	if !known || s.Config().RemoteStorageEnable {
-		return 0, false, nil
-	}
-	start, highest := max(slices.Min(s.starts), s.neededFrom(s.state.tier)), slices.Max(s.starts)
-	// No replica is re-replicated for records that local retention was free to delete.
-	if s.state.tier.Segments > 0 && highest > start {
-		start = max(start, min(highest, beyondLocalBytes(s.log, s.Config())))
-		if start, err = s.skipOldRecords(ctx, start, highest); err != nil {
-			if ctx.Err() == nil {
-				s.warn("cannot disable tiered storage yet: failed to look up the records within local.retention.ms on disk "+
-					"or in the object store; retrying", start, "err", err)
-			}
-			return 0, false, nil
-		}
-	}
-	if highest <= start {
-		return start, true, nil
-	}
-	if start > s.state.tier.ShownStart() {
-		if err := s.moveLogStart(ctx, 0, start, true); err != nil {
-			return 0, false, err
-		}
-	}
-	// Above hidden records, an empty log would restart at the remote end, and be re-replicated again and again.
-	if s.HiddenEnd() == 0 {
-		s.rereplicateOne(ctx, start)
-	}
-	return 0, false, nil
-}
-
-// RepairLocalStarts has a replica re-replicated whose local log starts above the remote end. Earlier releases left such
-// replicas behind when tiered storage was disabled.
+// RepairLocalStarts closes the gap of a replica whose local log starts above the remote end. A leader that applied
+// retention just before its successor began the uploads has one, and earlier releases left some when tiered storage was
+// disabled.
 func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition) {
-	if s, known := m.survey(id); known && s.Config().RemoteStorageEnable && slices.Max(s.starts) > s.state.tier.End {
-		s.rereplicateOne(ctx, s.state.tier.End)
+	s, known := m.survey(id)
+	if !known || len(s.starts) == 1 || !s.Config().RemoteStorageEnable {
+		return
+	}
+	tier, highest := s.state.tier, slices.Max(s.starts)
+	switch {
+	case highest <= tier.End:
+	case tier.Segments == 0 && s.log.LogStartOffset() > tier.End: // the uploads begin at the leader's log start
+	case s.log.LocalLogStartOffset() > tier.End:
+		s.handOver(ctx, tier.End)
+	case !hasSpareReplica(s.spec):
+		s.sealBelow(highest) // the bucket gets the records that the follower lacks
+	case tier.Segments == 0 || s.canReadBucket(ctx, tier.End): // it needs its producer state to rejoin the ISR
+		s.rereplicateOne(tier.End)
 	}
 }
 
-// beyondLocalBytes returns an offset below which this log shows all records to exceed local.retention.bytes, or 0.
-func beyondLocalBytes(log *storage.Log, cfg *settings.TopicConfig) int64 {
-	if limit := cfg.EffectiveLocalRetentionBytes(); limit >= 0 {
-		size := int64(0)
-		for _, segment := range slices.Backward(log.Segments()) {
-			if size += segment.Size; size >= limit {
-				return segment.BaseOffset
-			}
+// sealBelow rolls the active segment if it has records below an offset, so that they are uploaded.
+func (s survey) sealBelow(offset int64) {
+	if segments := s.log.Segments(); len(segments) > 0 && segments[len(segments)-1].BaseOffset < offset {
+		if err := s.log.Roll(); err != nil {
+			s.warn("failed to roll a segment with records that a follower lacks; retrying", offset, "err", err)
 		}
 	}
-	return 0
 }
 
-// skipOldRecords returns the first offset in [from, to] that may be within local.retention.ms.
-func (s survey) skipOldRecords(ctx context.Context, from, to int64) (int64, error) {
-	limit := s.Config().EffectiveLocalRetentionMs()
-	// A leader whose log starts above the remote end cannot see the records in between.
-	if limit < 0 || from >= to || s.log.LocalLogStartOffset() > max(from, s.state.tier.End) {
-		return from, nil
-	}
-	horizon, end, local := max(0, s.log.NowMs()-limit), s.log.HighWatermark(), s.log.LocalLogStartOffset()
-	first, found, err := s.log.OffsetForTimestamp(horizon, end)
-	if found {
-		end = first.Offset
-	}
-	for _, segment := range s.log.Segments() { // without timestamps, retention uses the time of the last append
-		kept := segment.MaxTimestamp < 0 || segment.MaxTimestamp >= horizon && segment.FirstTimestamp < 0
-		if at := segment.LastAppendedAt; segment.Size > 0 && kept && (at < 0 || at >= horizon) {
-			end = min(end, segment.BaseOffset)
+// handOver passes the leadership to a follower that has the records from an offset on. The ISR stays as it is.
+func (s survey) handOver(ctx context.Context, from int64) {
+	var complete []kafka.BrokerID
+	for i, replica := range s.spec.Replicas {
+		if s.starts[i] <= from && replica != s.state.leader {
+			complete = append(complete, replica)
 		}
 	}
-	if err != nil || end <= local {
-		return from, err
+	if len(complete) == 0 {
+		s.warn("no replica has the records that follow the remote segments; delete the records below the lowest "+
+			"local log start offset", from)
+	} else if err := s.manager.options.HandOver(ctx, s.id, s.state.epoch, complete); err != nil && ctx.Err() == nil {
+		s.warn("failed to pass the leadership to a replica that has older records; retrying", from, "err", err)
 	}
-	// Timestamps may decrease, so old records on this disk say nothing about those before them.
-	if from < local {
-		remote := s.manager.options.Remote
-		if first, found, err = remote.OffsetForTimestamp(ctx, s.id, horizon); found {
-			end = min(end, first.Offset)
-		}
-		if err == nil && from < end {
-			end, err = remote.FirstWithoutTimestamps(ctx, s.id, from, end, horizon)
-		}
-		if err != nil {
-			return from, fmt.Errorf("find the records of %s within local retention: %w", s.topicPartition, err)
-		}
-	}
-	return max(from, min(to, end)), nil
 }
 
-// rereplicateOne picks a replica whose local log starts above an offset: a follower, or the leader if no other does.
-func (s survey) rereplicateOne(ctx context.Context, from int64) {
-	var short []kafka.BrokerID
+// rereplicateOne picks a follower whose local log starts above an offset. It takes them in the order of the replicas,
+// so that a preferred leader election does not interrupt the copy.
+func (s survey) rereplicateOne(from int64) {
 	for i, replica := range s.spec.Replicas {
 		if s.starts[i] > from && replica != s.state.leader {
-			short = append(short, replica)
+			s.choose(replica)
+			s.changed() // its fetch may be waiting
+			return
 		}
 	}
-	switch {
-	case !hasSpareReplica(s.spec):
-		s.warn("cannot re-replicate a replica that lacks old records without stopping writes; "+
-			"lower min.insync.replicas or add a replica", from)
-	case len(short) > 0 && s.log.LocalLogStartOffset() > s.state.tier.End:
-		s.warn("the leader lacks old records that tiered storage does not have; make the replica with the lowest "+
-			"local log start offset the leader, or delete the records below the highest", from)
-	case s.needsBucket(from, len(short) > 0) && !s.canReadBucket(ctx, from): // the replica could not rejoin the ISR
-	case len(short) > 0:
-		s.choose(short[0])
-		s.changed() // its fetch may be waiting
-	case s.choose(s.state.leader) == s.state.leader:
-		s.rereplicate()
-	}
-}
-
-// needsBucket reports whether a replica that starts again at an offset depends on the bucket: at the remote end for its
-// producer state, and below it for the records that its leader lacks.
-func (s survey) needsBucket(from int64, follower bool) bool {
-	return s.state.tier.Segments > 0 && (s.Config().RemoteStorageEnable || follower && s.log.LocalLogStartOffset() > from)
 }
 
 // canReadBucket reports whether the remote segment at an offset, or the last one, is readable now, and warns if not.
@@ -199,25 +133,19 @@ func (s survey) canReadBucket(ctx context.Context, from int64) bool {
 	return err == nil
 }
 
-// choose makes a replica the one that is re-replicated in this leader epoch, unless there is one, and returns that.
-func (s survey) choose(replica kafka.BrokerID) kafka.BrokerID {
+// choose makes a follower the one that is re-replicated in this leader epoch, unless there is one.
+func (s survey) choose(replica kafka.BrokerID) {
 	followers := s.state.followers
 	followers.mu.Lock()
 	defer followers.mu.Unlock()
 	if len(followers.local.chosen) == 0 || !slices.Contains(s.spec.Replicas, followers.local.chosen[0]) {
 		followers.local.chosen = []kafka.BrokerID{replica}
 	}
-	return followers.local.chosen[0]
 }
 
-// warn logs a message, unless it was the last one in this leader epoch.
+// warn logs a message, unless it was the last one for this partition.
 func (s survey) warn(message string, from int64, attrs ...any) {
-	followers := s.state.followers
-	followers.mu.Lock()
-	warned := followers.local.warned == message
-	followers.local.warned = message
-	followers.mu.Unlock()
-	if !warned {
+	if last := s.warned.Swap(&message); last == nil || *last != message {
 		s.manager.options.Logger.With(attrs...).Warn(message, "partition", s.topicPartition.String(),
 			"needed_from", from, "replicas", s.spec.Replicas, "local_starts", s.starts)
 	}

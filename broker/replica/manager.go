@@ -28,8 +28,17 @@ type Options struct {
 	Remote   RemoteLog
 	// Hide hides the records of a tiered partition below an offset, and returns false if they are to be removed at once
 	// instead (tiering.Manager.Hide). Nil hides nothing.
-	Hide   func(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error)
-	Logger *slog.Logger
+	Hide func(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error)
+	// OpenTier creates the tier state of a led partition, and returns false if the cluster cannot have one
+	// (tiering.Manager.OpenTier). Nil creates none.
+	OpenTier func(ctx context.Context, tp kafka.TopicIDPartition) (bool, error)
+	// BeyondLocalRetention returns the offset below which local.retention.* allows the remote records of a led partition
+	// to be deleted. HandOver makes one of some in-sync followers its leader. Only tiered partitions need the two.
+	BeyondLocalRetention func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error)
+	HandOver             func(context.Context, kafka.TopicIDPartition, kafka.LeaderEpoch, []kafka.BrokerID) error
+	// Propose commits a command to the metadata. Only DeleteRecords on a partition with several replicas needs it.
+	Propose func(ctx context.Context, cmd command.Command) (any, error)
+	Logger  *slog.Logger
 	// FlushByPlaces has the disk waited for as long as the in-sync replicas of a partition are in one place. Without it
 	// the logs keep the policy that they have.
 	FlushByPlaces bool

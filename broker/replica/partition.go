@@ -51,9 +51,12 @@ type Partition struct {
 
 	// nextFetch has room for one, and is held by NextFetch. The fetcher calls that from several goroutines when the leader
 	// epoch changes, and none of them may report the end of a log that another one is discarding.
-	nextFetch         chan struct{}
-	rereplicates      atomic.Bool // the log starts too late, and is discarded as soon as that is safe
-	reportsLocalStart bool        // as of the last image; the manager's applying guards it
+	nextFetch    chan struct{}
+	rereplicates atomic.Bool // the log starts too late, and is discarded as soon as that is safe
+	// warned is the last warning about the local logs of the replicas.
+	warned atomic.Pointer[string]
+
+	reportsLocalStart bool // as of the last image; the manager's applying guards it
 
 	// Of the leader of a linked partition: see Copy.
 	sourceEnd  atomic.Pointer[storage.EpochEndOffset]

@@ -179,8 +179,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	switch {
 	case params.Follower != nil && errors.Is(err, kafka.OffsetOutOfRange):
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, outOfRange(log, params))), nil
-	case params.Follower != nil && errors.Is(err, storage.ErrNotLocal) &&
-		!f.Partition.isDisablingTier(f.Partition.state.Load()): // it starts at the remote end, unless that is deleted soon
+	case params.Follower != nil && errors.Is(err, storage.ErrNotLocal): // it starts at the remote end
 		return failed(fmt.Errorf("%s has offset %d only in tiered storage: %w",
 			f.Partition.topicPartition, f.Offset, kafka.OffsetMovedToTieredStorage)), nil
 	case local || errors.Is(err, storage.ErrNotLocal):

@@ -18,9 +18,6 @@ type RemoteLog interface {
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 		storage.TimestampOffset, bool, error)
-	// FirstWithoutTimestamps returns the base offset of the first remote segment in [from, to) that starts without
-	// timestamps and is not older than a time (Unix ms), as retention counts. It returns to if there is none.
-	FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (int64, error)
 	// MaxTimestamp finds the first remote record with the largest timestamp.
 	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error)
 	// AdvanceStart moves the log start offset of a tiered partition by a commit of the metastore.

@@ -3,12 +3,13 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -102,18 +103,37 @@ func TestAFollowerThatLacksCommittedRecordsDoesNotJoinTheISR(t *testing.T) {
 	}
 }
 
-func TestALeaderThatLacksRecordsResignsInsteadOfMovingTheLogStart(t *testing.T) {
+// noteHandOvers makes a broker record the successors to which it offers its leadership.
+func noteHandOvers(m *Manager) *[]kafka.BrokerID {
+	offered := new([]kafka.BrokerID)
+	m.options.HandOver = func(_ context.Context, _ kafka.TopicIDPartition, _ kafka.LeaderEpoch, to []kafka.BrokerID) error {
+		*offered = append(*offered, to...)
+		return nil
+	}
+	return offered
+}
+
+// fetchAtTheEnd has broker 2 report a local log start offset, with all records of the leader.
+func fetchAtTheEnd(t *testing.T, p *Partition, start LocalStart) {
+	t.Helper()
+	wanted := &FetchPartition{
+		Offset: p.log.EndOffset(), CurrentLeaderEpoch: 2, LastFetchedEpoch: kafka.NoLeaderEpoch, LocalStart: start,
+	}
+	if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestALeaderThatLacksRecordsHandsOverInsteadOfMovingTheLogStart(t *testing.T) {
 	m := withGap(t)
-	p := m.follow(t, emptied(2, 1, 2))
+	p, offered := m.follow(t, emptied(2, 1, 2)), noteHandOvers(m)
 	for _, fetched := range []bool{false, true} {
 		if fetched {
-			wanted := &FetchPartition{Offset: 10, CurrentLeaderEpoch: 2, LastFetchedEpoch: kafka.NoLeaderEpoch}
-			if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil {
-				t.Fatal(err)
-			}
+			fetchAtTheEnd(t, p, LocalStart{})
 		}
-		if _, ready, err := m.PrepareEmptyTier(t.Context(), p.id); ready || err != nil || p.resigns() != fetched {
-			t.Errorf("the follower has fetched: %v. Ready: %v, %v; the leader resigns: %v", fetched, ready, err, p.resigns())
+		_, ready, err := m.PrepareEmptyTier(t.Context(), p.id)
+		if ready || err != nil || (len(*offered) > 0) != fetched || p.log.LogStartOffset() != 0 {
+			t.Errorf("the follower has fetched: %v. Ready: %v, %v; the successors: %v", fetched, ready, err, *offered)
 		}
 	}
 }
@@ -128,57 +148,70 @@ func (r *checkedRemote) CheckReadable(context.Context, kafka.TopicIDPartition, i
 	return r.err
 }
 
-// A replica that starts again at the remote end reads its producer state from the bucket before it fetches.
-func TestAReplicaIsNotRepairedDuringABucketOutage(t *testing.T) {
-	m, remote := withGap(t), &checkedRemote{}
-	m.options.Remote = remote
+// uploading is a tiered partition that broker 1 leads, with the remote end at offset 5.
+func uploading(minimum int32) *image.Image {
 	img := emptied(2, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}}, &image.TierState{End: 5, Segments: 1})
 	topic, _ := img.Topic("t")
 	tiered := *topic
 	tiered.Configs = map[string]string{"remote.storage.enable": "true"}
-	p := m.follow(t, img.WithTopic(&tiered))
-	wanted := &FetchPartition{Offset: 10, CurrentLeaderEpoch: 2, LastFetchedEpoch: kafka.NoLeaderEpoch}
-	if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil {
-		t.Fatal(err)
-	}
+	tiered.Partitions[0].MinISR = minimum
+	return img.WithTopic(&tiered)
+}
+
+// A replica that starts again at the remote end reads its producer state from the bucket before it fetches.
+func TestAReplicaIsNotRepairedDuringABucketOutage(t *testing.T) {
+	remote := &checkedRemote{}
+	m := onDisk(t, Options{BrokerID: 1, Remote: remote})
+	p := m.follow(t, uploading(1))
+	fetchAtTheEnd(t, p, LocalStart{Offset: 10, Reported: true})
 	for _, remote.err = range []error{errors.New("unreachable"), nil} {
 		m.RepairLocalStarts(t.Context(), p.id)
-		if p.resigns() != (remote.err == nil) {
-			t.Errorf("the bucket returns %v, and the replica resigns: %v", remote.err, p.resigns())
+		err := p.checkLocalStart(2, &FetchPartition{CurrentLeaderEpoch: 2, LocalStart: LocalStart{Offset: 10, Reported: true}})
+		if errors.Is(err, kafka.ReplicaNotAvailable) != (remote.err == nil) {
+			t.Errorf("the bucket returns %v, and the follower gets %v", remote.err, err)
 		}
 	}
 }
 
-// oldRemote is a RemoteLog that has only old records.
-type oldRemote struct{ checkedRemote }
-
-func (*oldRemote) OffsetForTimestamp(context.Context, kafka.TopicIDPartition, int64) (
-	storage.TimestampOffset, bool, error,
-) {
-	return storage.TimestampOffset{}, false, nil
-}
-
-func (*oldRemote) FirstWithoutTimestamps(_ context.Context, _ kafka.TopicIDPartition, _, to, _ int64) (int64, error) {
-	return to, nil
-}
-
-// The leader has an old record at offset 10. Only the follower has those from the remote end to there.
-func TestALeaderDoesNotTreatRecordsThatItCannotReadAsOld(t *testing.T) {
-	for remoteEnd, want := range map[int64]int64{5: 0, 10: 10} {
+func TestAGapBeforeTheUploadsIsClosedWithoutASpareReplica(t *testing.T) {
+	t.Run("on the leader", func(t *testing.T) {
 		m := withGap(t)
-		m.options.Remote = &oldRemote{}
+		p, offered := m.follow(t, uploading(2)), noteHandOvers(m)
+		fetchAtTheEnd(t, p, LocalStart{})
+		if m.RepairLocalStarts(t.Context(), p.id); !slices.Equal(*offered, []kafka.BrokerID{2}) || p.resigns() {
+			t.Errorf("the successors are %v, and the leader resigns: %v", *offered, p.resigns())
+		}
+	})
+	t.Run("on a follower", func(t *testing.T) {
+		m := onDisk(t, Options{BrokerID: 1})
+		p := m.follow(t, uploading(1))
+		end := appendTo(t, p)
+		m.follow(t, uploading(2))
+		fetchAtTheEnd(t, p, LocalStart{Offset: end, Reported: true})
+		m.RepairLocalStarts(t.Context(), p.id)
+		if segments := p.log.Segments(); segments[len(segments)-1].BaseOffset != end {
+			t.Errorf("the records below %d are not sealed for upload: %+v", end, segments)
+		}
+	})
+}
+
+// Both local logs start at the remote end, 10.
+func TestOnlyLocalRetentionLetsRemoteRecordsGoWhenTieredStorageIsDisabled(t *testing.T) {
+	for _, test := range []struct {
+		allowed int64
+		err     error
+		ready   bool
+	}{{allowed: 0}, {allowed: 10, err: errors.New("unreachable")}, {allowed: 10, ready: true}} {
+		m := withGap(t)
+		m.options.BeyondLocalRetention = func(context.Context, kafka.TopicPartition, *settings.TopicConfig) (int64, error) {
+			return test.allowed, test.err
+		}
 		p := m.follow(t, emptied(2, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
-			&image.TierState{End: remoteEnd, Segments: 1}))
-		wanted := &FetchPartition{
-			Offset: appendTo(t, p), CurrentLeaderEpoch: 2, LastFetchedEpoch: 2, LocalStart: LocalStart{Reported: true},
-		}
-		if err := p.noteFetch(&Follower{ID: 2, Epoch: -1}, wanted); err != nil || p.log.HighWatermark() != 11 {
-			t.Fatalf("the high watermark is %d: %v", p.log.HighWatermark(), err)
-		}
+			&image.TierState{End: 10, Segments: 1}))
+		fetchAtTheEnd(t, p, LocalStart{Offset: 10, Reported: true})
 		start, ready, err := m.PrepareEmptyTier(t.Context(), p.id)
-		if start != want || ready != (want > 0) || err != nil || p.log.LogStartOffset() != 0 || p.resigns() == ready {
-			t.Errorf("with the remote end at %d: start %d, ready %v, %v. The log starts at %d; the leader resigns: %v",
-				remoteEnd, start, ready, err, p.log.LogStartOffset(), p.resigns())
+		if ready != test.ready || ready && start != 10 || err != nil || p.log.LogStartOffset() != 0 || p.resigns() {
+			t.Errorf("%+v: start %d, ready %v, %v. The log starts at %d", test, start, ready, err, p.log.LogStartOffset())
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // noteStart keeps where the log of a follower begins, and tells whether that is new. It needs mu.
@@ -21,9 +23,9 @@ func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	return true
 }
 
-// AwaitDeletion waits until no in-sync or eligible replica has records below an offset: the next leader would bring
-// them back. As in Kafka, it does not wait for an eligible replica whose broker is fenced. The start of a tiered log
-// needs no wait, as it stands in the metadata.
+// AwaitDeletion returns once no later leader can bring back the records below an offset. It waits for the in-sync
+// replicas, and for the eligible ones on unfenced brokers. If another replica still has the records, it commits the
+// offset to the metadata. The start of a tiered log needs neither, as it is in the metadata already.
 func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
 	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
 		return nil
@@ -32,10 +34,59 @@ func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout tim
 	p.manager.waiters.Watch(wait, timeout, p)
 	select {
 	case err := <-wait.done:
-		return err
+		if err != nil {
+			return err
+		}
+		return p.recordDeletion(ctx, offset)
 	case <-ctx.Done():
 		return wait.late()
 	}
+}
+
+// recordDeletion costs nothing while all replicas follow, because Kafka Streams deletes records all the time. The
+// batches of a linked partition have the leader epochs of its source, to which image.Deletion does not apply.
+func (p *Partition) recordDeletion(ctx context.Context, offset int64) error {
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	img := p.manager.newest()
+	spec, found := img.PartitionByID(p.id)
+	if err != nil || !found || state.followers == nil || state.linked() ||
+		img.FeatureLevel(command.Feature) < command.Level9 {
+		return err
+	}
+	offset = min(offset, log.LogStartOffset())
+	state.followers.mu.Lock()
+	missed := slices.ContainsFunc(spec.Replicas, func(id kafka.BrokerID) bool {
+		return id != state.leader && state.followers.starts[id] < offset
+	})
+	state.followers.mu.Unlock()
+	if !missed {
+		return nil
+	}
+	cmd := command.RecordLogStart{Partition: p.id, LeaderEpoch: state.epoch, Start: offset}
+	if _, err := p.manager.options.Propose(ctx, cmd); err != nil {
+		return fmt.Errorf("record the log start offset of %s: %w", p.topicPartition, err)
+	}
+	return nil
+}
+
+// repeatDeletion applies a DeleteRecords that this replica has missed, before it serves as the leader.
+func (p *Partition) repeatDeletion(deleted image.Deletion) error {
+	start := min(deleted.Offset, p.log.EndOffset())
+	for _, entry := range p.log.Epochs() {
+		if entry.Epoch > deleted.Epoch {
+			start = min(start, entry.StartOffset)
+		}
+	}
+	if start <= p.log.LogStartOffset() {
+		return nil
+	}
+	if p.log.SetHighWatermark(start) < start { // only committed records are deleted, but group commit waits for the disk
+		if err := p.log.Flush(); err != nil {
+			return err
+		}
+		p.log.SetHighWatermark(start)
+	}
+	return p.log.MoveLogStart(start)
 }
 
 // deletion is the wait of AwaitDeletion.

@@ -138,7 +138,7 @@ func (a *actor) healthIsWell() error {
 		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
 			// The operator's reassignments ignore racks.
 			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" && !a.migration.explains(finding) &&
-				!a.reportsPermittedLoss(finding) {
+				!a.reportsPermittedLoss(finding) && !a.explainsDisabling(finding) {
 				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
 			}
 		}
@@ -156,6 +156,23 @@ func (a *actor) reportsPermittedLoss(finding view.HealthFinding) bool {
 	return finding.Check == "records_lost" && !slices.ContainsFunc(finding.Topics, func(topic string) bool {
 		return !slices.ContainsFunc(a.model.historiesOf(topic), func(h *history) bool { return len(h.excuses) > 0 })
 	})
+}
+
+// explainsDisabling reports whether a finding is about partitions that need their remote segments for a replica.
+func (a *actor) explainsDisabling(finding view.HealthFinding) bool {
+	s := a.sample()
+	if s == nil || finding.Check != "tier_disabling_waits" {
+		return false
+	}
+	waiting := 0
+	for _, p := range s.partitions {
+		if p.Tier != nil && p.Tier.Segments > 0 && slices.ContainsFunc(p.replicas, func(r seenReplica) bool {
+			return !r.Config.RemoteStorageEnable && r.LocalStart > p.Tier.ShownStart()
+		}) {
+			waiting++
+		}
+	}
+	return finding.Count <= waiting
 }
 
 func TestALeaderThatReturnsForAMomentEndsAStall(t *testing.T) {

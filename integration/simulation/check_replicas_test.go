@@ -35,8 +35,8 @@ func (a *actor) awaitWhole() (s *sample) {
 			if !led || p.Moving() || len(p.ISR) != len(p.Replicas) || len(p.replicas) != len(p.Replicas) {
 				return fmt.Errorf("%v has the logs %v", p.placed, p.replicas)
 			}
-			if a.allowRereplication(p) {
-				return fmt.Errorf("%v needs re-replication: %v", p.placed, p.replicas)
+			if p.Tier != nil && p.Tier.Segments > 0 && leader.LogStart > p.Tier.End {
+				return fmt.Errorf("the leader of %v lacks the records at the remote end: %v", p.placed, p.replicas)
 			}
 			for _, r := range p.replicas {
 				if r.AwaitsEpochs() {
@@ -56,20 +56,6 @@ func (a *actor) awaitWhole() (s *sample) {
 		return nil
 	})
 	return s
-}
-
-// allowRereplication lowers min.insync.replicas, as the leader's warning asks, if a replica had deleted more records than
-// the one that began the uploads. It reports whether that was needed.
-func (a *actor) allowRereplication(p sampled) bool {
-	leader, _ := p.leader()
-	if p.Tier == nil || p.Tier.Segments == 0 || leader.LogStart <= p.Tier.End || len(p.ISR) > p.Minimum() {
-		return false
-	}
-	admin := a.admin()
-	defer admin.Close()
-	_, err := alterTopic(admin, p.topic, []string{"min.insync.replicas=1"})
-	a.tracef("lowered min.insync.replicas of %s: %v", p.topic, err)
-	return true
 }
 
 // compareReplicas does not retry a comparison: retention or compaction could remove the difference meanwhile.

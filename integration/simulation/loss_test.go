@@ -237,6 +237,7 @@ func (h *history) followLeadership(before *image.Partition) {
 }
 
 // followEligible notices the election of an eligible replica that was fenced, and so may have missed DeleteRecords.
+// From feature level 9, that excuses nothing.
 func (h *history) followEligible() {
 	const propagation = time.Second // until the leader knows that the broker is back
 	for id, until := range h.fencedEligible {
@@ -252,7 +253,8 @@ func (h *history) followEligible() {
 		}
 	}
 	for _, id := range h.spec.Eligible {
-		if _, alive := h.model.newest.Alive(id); !alive {
+		_, alive := h.model.newest.Alive(id)
+		if !alive && h.model.newest.FeatureLevel(command.Feature) < command.Level9 {
 			h.fencedEligible[id] = time.Time{}
 		}
 	}

@@ -3,7 +3,6 @@ package simulation
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -21,7 +20,6 @@ type removal struct {
 	disabled time.Time // when tiered storage was last seen to be off while there were remote segments
 
 	removable   int64         // the log start offset may be as high as this
-	notLocal    int64         // local retention may have deleted the local copies below this offset
 	highestEnd  int64         // of any replica so far
 	compacted   time.Time     // when compaction was last in effect
 	tombstones  time.Duration // the shortest delete.retention.ms so far
@@ -37,12 +35,13 @@ type limits struct {
 
 func limitsOf(c *settings.TopicConfig) limits {
 	l := limits{
-		ms: -1, bytes: -1, localMs: c.EffectiveLocalRetentionMs(), localBytes: c.EffectiveLocalRetentionBytes(),
+		ms: -1, bytes: -1, localMs: -1, localBytes: -1,
 		tombstoneMs: c.DeleteRetentionMs, tiered: c.RemoteStorageEnable, compact: c.CleanupCompact,
 		unclean: c.UncleanLeaderElection,
 	}
 	if c.CleanupDelete {
 		l.ms, l.bytes = c.RetentionMs, c.RetentionBytes
+		l.localMs, l.localBytes = c.EffectiveLocalRetentionMs(), c.EffectiveLocalRetentionBytes()
 	}
 	return l
 }
@@ -101,12 +100,10 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	}
 	for _, r := range h.regimes {
 		h.removable = h.expired(h.removable, r.ms, r.bytes)
-		if r.tiered || time.Since(h.disabled) <= lingering {
-			h.notLocal = h.expired(max(h.notLocal, h.removable), r.localMs, r.localBytes)
+		// Disabling tiered storage removes only what the local retention of that time allows, whatever the disks have.
+		if !r.tiered && time.Since(h.disabled) <= lingering {
+			h.removable = h.expired(h.removable, r.localMs, r.localBytes)
 		}
-	}
-	if time.Since(h.disabled) <= lingering {
-		h.removable = max(h.removable, h.notLocal, onNoDisk(h.spec, replicas))
 	}
 	h.regimes = slices.DeleteFunc(h.regimes, func(r regime) bool { return time.Since(r.seen) > lingering })
 	switch {
@@ -115,15 +112,6 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	case led:
 		h.judgeStart(a, leader.LogStart, "on the leader")
 	}
-}
-
-// onNoDisk returns the offset below which no replica has records on its disk, or 0 if that is not known.
-func onNoDisk(spec *image.Partition, replicas map[kafka.BrokerID]broker.Replica) int64 {
-	lowest := int64(math.MaxInt64)
-	for _, id := range spec.Replicas {
-		lowest = min(lowest, replicas[id].LocalStart)
-	}
-	return lowest
 }
 
 // expired returns the offset, at or above from, below which all records are older than a time limit, or followed by

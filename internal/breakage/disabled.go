@@ -24,6 +24,8 @@ const (
 	ShareNoFence = false
 	// ExpireEarly has hidden records removed before they are due.
 	ExpireEarly = false
+	// DisableByDisks has the disabling of tiered storage delete the records that no replica has on its disk.
+	DisableByDisks = false
 	// AttachOnlyAppends has a read replica keep the segments that its source has replaced.
 	AttachOnlyAppends = false
 	// AttachShowsHidden has a read replica serve the records that its source hides.

@@ -21,6 +21,7 @@ var (
 	ShareEarlyResponse        = chosen == "share-early-response"
 	ShareNoFence              = chosen == "share-no-fence"
 	ExpireEarly               = chosen == "expire-early"
+	DisableByDisks            = chosen == "disable-by-disks"
 	AttachOnlyAppends         = chosen == "attach-only-appends"
 	AttachShowsHidden         = chosen == "attach-shows-hidden"
 	NoLastUpload              = chosen == "no-last-upload"

@@ -27,6 +27,7 @@ const (
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
+	DropRemote       Kind = 'Y' // gives up records so that disabling tiered storage finishes; needs feature level 9
 	ErasureLogs      Kind = 'E' // high watermarks, local batches or a roll, for an erasure; needs feature level 6
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
@@ -98,6 +99,7 @@ func Table() []Spec {
 		{Compaction, "Compaction", ToBroker, JSON, "49a8531e"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, "1f846b96"},
 		{Pack, "Pack", ToBroker, JSON, "1f846b96"},
+		{DropRemote, "DropRemote", ToBroker, JSON, ""},
 		{ErasureLogs, "ErasureLogs", ToBroker, Gob, "1f846b96"},
 		{TableStatus, "TableStatus", ToBroker, JSON, "1f846b96"},
 		{TableRead, "TableRead", ToBroker, Binary, "1f846b96"},

@@ -39,7 +39,7 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 	}
 	if isTrue(before["remote.storage.enable"]) && !next.RemoteLogDeleteOnDisable {
 		return invalid("remote.storage.enable cannot be disabled without deleting the remote segments: also set " +
-			"remote.log.delete.on.disable=true to do so, after which the log starts at its local start offset. To stop " +
+			"remote.log.delete.on.disable=true to do so, which deletes the records beyond local.retention.*. To stop " +
 			"uploads but keep serving the remote segments, set remote.log.copy.disable=true instead")
 	}
 	return nil

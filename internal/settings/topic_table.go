@@ -103,8 +103,8 @@ func topicRetentionRows() []row {
 		{"remote.log.copy.disable", Boolean, "false", ClusterWide, nil, Acts,
 			"Whether uploads are stopped. Existing remote segments are still served."},
 		{"remote.log.delete.on.disable", Boolean, "false", ClusterWide, nil, Acts,
-			"Whether remote.storage.enable may be disabled, which deletes the remote segments: the log then starts at its " +
-				"local start offset."},
+			"Whether remote.storage.enable may be disabled, which deletes the records beyond local.retention.*, and the " +
+				"remote segments once every replica has the others."},
 		{"remote.copy.lag.ms", Long, "0", ClusterWide, atLeast(-1), Acts,
 			"Milliseconds after its latest record before a sealed segment may be uploaded; -1 uses local.retention.ms."},
 		{"remote.copy.lag.bytes", Long, "-1", ClusterWide, atLeast(-1), Acts,

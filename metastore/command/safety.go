@@ -20,5 +20,6 @@ func SafetyFixes() []SafetyFix {
 		{Level9, "an upload that takes longer than `firn.tier.upload.deadline.ms` starts again, so a slow link can stop " +
 			"all uploads"},
 		{Level9, "a corrupt segment of a partition with one replica stops its later uploads"},
+		{Level9, "records that DeleteRecords removed from an untiered topic return if a replica that missed it is elected"},
 	}
 }

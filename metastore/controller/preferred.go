@@ -47,8 +47,29 @@ func (s *situation) canPrefer(p *image.Partition) bool {
 }
 
 func (s *situation) prefer(tp kafka.TopicIDPartition, p *image.Partition) command.PartitionChange {
+	return s.transfer(tp, p, p.Replicas[0])
+}
+
+// HandOver passes the leadership of an epoch to the first healthy in-sync replica among some successors. It returns
+// false if there is none, or if that epoch is over.
+func HandOver(img *image.Image, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, successors []kafka.BrokerID) (
+	command.PartitionChange, bool,
+) {
+	p, found := img.PartitionByID(tp)
+	if !found || p.Epoch != epoch || p.Leader == kafka.NoBroker {
+		return command.PartitionChange{}, false
+	}
+	_, staying := able(img, p, common(successors, p.ISR))
+	if staying = healthy(img, staying); len(staying) == 0 {
+		return command.PartitionChange{}, false
+	}
+	s := &situation{Image: img, doubtful: kafka.NoBroker}
+	return s.transfer(tp, p, staying[0]), true
+}
+
+func (s *situation) transfer(tp kafka.TopicIDPartition, p *image.Partition, to kafka.BrokerID) command.PartitionChange {
 	change := keep(p)
-	change.Partition, change.Leader, change.LeaderEpoch = tp, p.Replicas[0], p.Epoch+1
+	change.Partition, change.Leader, change.LeaderEpoch = tp, to, p.Epoch+1
 	change.Witnesses = s.witnesses(p)
 	return change
 }

@@ -39,47 +39,6 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	return found, ok, nil
 }
 
-// FirstWithoutTimestamps returns the base offset of the first segment in [from, to) that starts without timestamps and
-// is not older than a time, as retention counts. It returns to if there is none. Besides the manifest, it reads the
-// first batch header of each segment that has a timestamp since then.
-func (r *Reader) FirstWithoutTimestamps(ctx context.Context, tp kafka.TopicIDPartition, from, to, since int64) (
-	int64, error,
-) {
-	first := to
-	err := r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
-		for entry, err := range tree.Segments(ctx, from, to) {
-			if err != nil {
-				return err
-			}
-			if entry.LastAppendedAt >= 0 && entry.LastAppendedAt < since {
-				continue
-			}
-			without := entry.MaxTimestamp < 0
-			if entry.MaxTimestamp >= since {
-				if without, err = r.startsWithoutTimestamps(ctx, segmentOf(tree, entry)); err != nil {
-					return err
-				}
-			}
-			if without {
-				first = entry.BaseOffset
-				break
-			}
-		}
-		return nil
-	})
-	return first, err
-}
-
-func (r *Reader) startsWithoutTimestamps(ctx context.Context, entry remoteSegment) (bool, error) {
-	o, err := r.open(ctx, entry)
-	if err != nil {
-		return false, err
-	}
-	defer o.close(nil)
-	first, err := o.header(ctx, 0)
-	return err == nil && first.header.MaxTimestamp() < 0, err
-}
-
 // lookUpDeadline ends a look-up before its client gives it up.
 const lookUpDeadline = 25 * time.Second
 

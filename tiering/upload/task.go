@@ -227,8 +227,8 @@ func (t *Task) openTier(ctx context.Context, log *storage.Log) (image.TierState,
 	return tier, nil
 }
 
-// empty removes the remote segments from a log whose tiered storage was disabled. The log then starts where the local
-// logs of all replicas do. If retention, still with the old settings, moves that in between, the next round follows.
+// empty removes the remote segments from a log whose tiered storage was disabled, once every replica has the records
+// that the settings keep. If retention, still with the old settings, deletes some in between, the next round follows.
 func (t *Task) empty(ctx context.Context) error {
 	partition, found := t.options.Metadata.Image().PartitionByID(t.partition.ID)
 	if !found || partition.Epoch != t.partition.Epoch {
@@ -241,15 +241,10 @@ func (t *Task) empty(ctx context.Context) error {
 	if err := log.ForgetCleaned(storage.RemoteCopy); err != nil {
 		return err
 	}
-	start, tier := log.LocalLogStartOffset(), partition.Tier
-	if len(partition.Replicas) > 1 {
-		var ready bool
-		if start, ready, err = t.uploader.replicas.PrepareEmptyTier(ctx, t.partition.ID); !ready {
-			return err
-		}
-	}
-	if tier == nil || tier.Segments == 0 && start <= tier.End {
-		return nil
+	tier := partition.Tier
+	start, ready, err := t.uploader.replicas.PrepareEmptyTier(ctx, t.partition.ID)
+	if !ready || tier == nil || tier.Segments == 0 && start <= tier.End {
+		return err
 	}
 	if t.options.Undo != nil {
 		keeps, err := t.options.Undo.KeepsRemote(ctx, t.partition.ID, start, time.Since(t.disabledAt))

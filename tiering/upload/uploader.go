@@ -38,7 +38,7 @@ type Replicas interface {
 	// PrepareEmptyTier returns the log start offset without remote segments, once every replica has all records from
 	// there on its disk. It is called repeatedly until then.
 	PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (start int64, ready bool, err error)
-	// RepairLocalStarts has replicas re-replicated whose local logs start above the remote end.
+	// RepairLocalStarts closes the gap of replicas whose local logs start above the remote end.
 	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
@@ -119,7 +119,7 @@ func (u *Uploader) OnCommit(committed func(tp kafka.TopicPartition, entry comman
 	u.options.Events.Committed = committed
 }
 
-// SetReplicas is called before the first task runs. Only partitions with several replicas need it.
+// SetReplicas is called before the first task runs. Disabling tiered storage needs it.
 func (u *Uploader) SetReplicas(replicas Replicas) { u.replicas = replicas }
 
 // NewTask makes the task of a partition. random spreads its retries.

@@ -21,6 +21,7 @@ func Command(more ...*cobra.Command) *cobra.Command {
 		listCommand(),
 		verifyCommand(),
 		packCommand(),
+		dropCommand(),
 		garbageCommand(),
 		pinsCommand(),
 		attachCommand(),

@@ -17,6 +17,7 @@ func breakageParts() map[string]neededParts {
 		"share-early-response":    {"share-group", "old-level"},
 		"share-no-fence":          {"unaware-leader", "old-level"},
 		"expire-early":            {"undo-records,delete-records", ""},
+		"disable-by-disks":        {"tiered-storage,alter-topics", ""},
 		"attach-only-appends":     {"read-replica", "old-level"},
 		"attach-shows-hidden":     {"read-replica,undo-records,delete-records", "old-level"},
 		"no-last-upload":          {"undo-topics", ""},

@@ -1,0 +1,137 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// Drop serves the route that gives up the records for which the disabling of tiered storage waits.
+type Drop struct {
+	Image    func() *image.Image
+	CatchUp  func(context.Context) error
+	Brokers  rpc.Brokers
+	Replicas *replica.Manager // of this broker
+}
+
+// dropRPC calls replica.Manager.DropRemote on the leader of some partitions.
+const dropRPC = rpc.Method[dropRequest, []view.TierDropPartition](rpc.DropRemote)
+
+type dropRequest struct {
+	Topic      kafka.TopicID
+	Partitions []int32
+	DryRun     bool
+}
+
+// dropTimeout covers a commit of the metadata and a read of a manifest for each of a thousand partitions.
+const dropTimeout = 2 * time.Minute
+
+// Routes returns its route.
+func (d *Drop) Routes() []call.Route {
+	return []call.Route{{
+		Pattern: "POST " + view.PathTier + "/{topic}/drop", Permission: call.AlterCluster, Handler: call.UntimedJSON(d.drop),
+		Description: "Deletes the records for which the disabling of tiered storage waits, and returns them as a " +
+			"[TierDrop]. With `dry_run=true` it only lists them. Requires feature level 9.",
+	}}
+}
+
+// Serve registers the handler of dropRPC.
+func (d *Drop) Serve() {
+	dropRPC.Serve(d.Brokers, func(ctx context.Context, request dropRequest) (all []view.TierDropPartition, err error) {
+		if err := d.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		for _, partition := range request.Partitions {
+			one := view.TierDropPartition{Partition: partition}
+			id := kafka.TopicIDPartition{ID: request.Topic, Partition: partition}
+			if one.From, one.To, err = d.Replicas.DropRemote(ctx, id, request.DryRun); err != nil {
+				one.Error = err.Error()
+			}
+			if err != nil || one.From < one.To {
+				all = append(all, one)
+			}
+		}
+		return all, nil
+	})
+}
+
+// disabledTopic returns the topic of a request, if its tiered storage is disabled.
+func (d *Drop) disabledTopic(r *http.Request) (*image.Topic, error) {
+	if err := d.CatchUp(r.Context()); err != nil {
+		return nil, err
+	}
+	img := d.Image()
+	topic, err := call.FindTopic(img, r.PathValue("topic"))
+	switch {
+	case err != nil:
+		return nil, err
+	case topic.Attached():
+		return nil, errAttached(topic.Name)
+	case settings.IsTiered(topic.Configs):
+		return nil, call.Refuse(http.StatusConflict, "tiered storage is enabled for topic %s: only a topic with "+
+			"remote.storage.enable=false can give up its remote records", topic.Name)
+	case settings.IsHeld(topic.Configs):
+		return nil, call.Refuse(http.StatusConflict, "%w", settings.HeldError(topic.Name))
+	}
+	err = command.NeedLevel("giving up remote records", command.Level9, img.FeatureLevel(command.Feature))
+	if err != nil {
+		return nil, call.Refuse(http.StatusConflict, "%w", err)
+	}
+	return topic, nil
+}
+
+func (d *Drop) drop(r *http.Request, c *call.Caller) (view.TierDrop, error) {
+	text := cmp.Or(r.URL.Query().Get("dry_run"), "false")
+	dryRun, err := strconv.ParseBool(text)
+	if err != nil {
+		return view.TierDrop{}, call.Refuse(http.StatusBadRequest, "dry_run=%q is neither true nor false", text)
+	}
+	topic, err := d.disabledTopic(r)
+	if err != nil {
+		return view.TierDrop{}, err
+	}
+	if !dryRun {
+		c.Audit("remote records dropped", "topic", topic.Name, "id", topic.ID.String())
+	}
+	return view.TierDrop{Topic: topic.Name, DryRun: dryRun, Partitions: d.ask(r.Context(), topic, dryRun)}, nil
+}
+
+// ask calls the leaders of the partitions that have remote segments.
+func (d *Drop) ask(ctx context.Context, topic *image.Topic, dryRun bool) []view.TierDropPartition {
+	all, requests := []view.TierDropPartition{}, map[kafka.BrokerID]dropRequest{}
+	for i, p := range topic.Partitions {
+		switch {
+		case p.Tier == nil || p.Tier.Segments == 0:
+		case p.Leader == kafka.NoBroker:
+			all = append(all, view.TierDropPartition{Partition: int32(i), Error: "it has no leader"})
+		default:
+			partitions := append(requests[p.Leader].Partitions, int32(i))
+			requests[p.Leader] = dropRequest{Topic: topic.ID, Partitions: partitions, DryRun: dryRun}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, dropTimeout)
+	defer cancel()
+	for _, result := range dropRPC.CallEach(ctx, d.Brokers, requests) {
+		if result.Err == nil {
+			all = append(all, result.Response...)
+			continue
+		}
+		for _, partition := range requests[result.Broker].Partitions {
+			all = append(all, view.TierDropPartition{Partition: partition, Error: result.Err.Error()})
+		}
+	}
+	slices.SortFunc(all, func(a, b view.TierDropPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	return all
+}

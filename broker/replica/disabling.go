@@ -1,0 +1,123 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// When tiered storage is disabled, only the topic's local retention or the operator deletes records. The remote
+// segments stay until every replica has the remaining log on its disk. Nothing is downloaded to that end.
+
+var (
+	errReplicasUnknown = errors.New("not all replicas are in sync and have reported their local logs")
+	errOnlyRemote      = errors.New("some records are only in the bucket, and the topic's settings keep them")
+	errNoSpareReplica  = errors.New("a replica lacks old records, and min.insync.replicas forbids re-replicating it")
+)
+
+// PrepareEmptyTier returns the log start offset of a partition without its remote segments, once every replica has all
+// records from there on its disk. Until then each call takes the next step and returns false.
+func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (
+	start int64, ready bool, err error,
+) {
+	s, known := m.survey(id)
+	if !known {
+		return 0, false, nil
+	}
+	cfg, highest := s.Config(), slices.Max(s.starts)
+	if cfg.RemoteStorageEnable {
+		return 0, false, nil
+	}
+	start = min(s.state.tier.ShownStart(), s.state.tier.End)
+	if s.state.tier.Segments == 0 || breakage.DisableByDisks {
+		start = max(start, slices.Min(s.starts)) // the records below exist nowhere
+	}
+	if s.state.tier.Segments > 0 && highest > start {
+		allowed, err := m.options.BeyondLocalRetention(ctx, s.topicPartition, cfg)
+		if err != nil {
+			if ctx.Err() == nil {
+				s.warn("cannot disable tiered storage yet: failed to apply local retention to the remote segments; retrying",
+					start, "err", err)
+			}
+			return 0, false, nil
+		}
+		start = max(start, min(allowed, highest))
+	}
+	if highest <= start {
+		return start, true, nil
+	}
+	if start > s.state.tier.ShownStart() {
+		if err := s.moveLogStart(ctx, 0, start, true); err != nil {
+			return 0, false, err
+		}
+	}
+	s.completeReplicas(ctx, start)
+	return 0, false, nil
+}
+
+// completeReplicas takes the next step towards all replicas having the records from an offset on.
+func (s survey) completeReplicas(ctx context.Context, from int64) {
+	switch err := s.obstacle(from); {
+	case err != nil:
+		s.warn("cannot disable tiered storage yet; the remote segments stay readable: see `firn cluster health`", from,
+			"err", err)
+	case s.HiddenEnd() != 0: // an empty log would restart at the remote end, and be re-replicated again and again
+	case s.log.LocalLogStartOffset() > from:
+		s.handOver(ctx, from)
+	default:
+		s.rereplicateOne(from)
+	}
+}
+
+// obstacle returns why some replica cannot get the records from an offset on from another one, or nil.
+func (s survey) obstacle(from int64) error {
+	switch {
+	case slices.Max(s.starts) <= from:
+		return nil
+	case slices.Min(s.starts) > from:
+		return errOnlyRemote
+	case !hasSpareReplica(s.spec):
+		return errNoSpareReplica
+	}
+	return nil
+}
+
+// DisablingObstacle returns why a led partition keeps remote segments although its tiered storage is disabled. It
+// returns nil if they are deleted without an operator, and for all other partitions.
+func (p *Partition) DisablingObstacle() error {
+	if _, state, err := p.leading(kafka.NoLeaderEpoch); err != nil || p.Attached() || !p.isDisablingTier(state) {
+		return nil
+	}
+	s, known := p.manager.survey(p.id)
+	if !known {
+		return errReplicasUnknown
+	}
+	return s.obstacle(s.neededFrom(s.state.tier))
+}
+
+// DropRemote deletes as few of the oldest records as let the disabling of tiered storage finish, and returns their
+// offsets [from, to). Like other deleted records, they are hidden first. A dry run only returns the offsets.
+func (m *Manager) DropRemote(ctx context.Context, id kafka.TopicIDPartition, dryRun bool) (from, to int64, err error) {
+	s, known := m.survey(id)
+	switch {
+	case !known:
+		return 0, 0, errReplicasUnknown
+	case s.Config().RemoteStorageEnable:
+		return 0, 0, fmt.Errorf("tiered storage is enabled for %s on its leader", s.topicPartition)
+	}
+	from = s.state.tier.ShownStart()
+	to = from
+	for _, start := range slices.Sorted(slices.Values(s.starts)) {
+		if s.obstacle(to) != nil {
+			to = max(to, start)
+		}
+	}
+	if dryRun || to == from {
+		return from, to, nil
+	}
+	return from, to, s.moveLogStart(ctx, from, to, true)
+}

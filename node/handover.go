@@ -1,0 +1,31 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/node/base"
+)
+
+// handOverTimeout bounds the wait of a partition's upload task for the controller.
+const handOverTimeout = 30 * time.Second
+
+// handOver returns replica.Options.HandOver.
+func handOver(b *base.Base) func(context.Context, kafka.TopicIDPartition, kafka.LeaderEpoch, []kafka.BrokerID) error {
+	return func(ctx context.Context, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, to []kafka.BrokerID) error {
+		change, possible := controller.HandOver(b.Meta.Image(), tp, epoch, to)
+		if !possible {
+			return errors.New("none of those replicas is healthy and in sync")
+		}
+		b.Logger.Info("passing the leadership to a replica that has older records on its disk",
+			"partition", tp.String(), "to", change.Leader)
+		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+		defer cancel()
+		_, err := b.Meta.Propose(ctx, command.ChangePartitions{Changes: []command.PartitionChange{change}})
+		return err
+	}
+}
