@@ -107,7 +107,7 @@ func (s *Sink) commit(ctx context.Context) error {
 func (s *Sink) upload(ctx context.Context) error {
 	l := s.log
 	if s.isHeld() {
-		return command.SegmentEntry{}, storage.ErrSegmentsChanged
+		return storage.ErrSegmentsChanged
 	}
 	last, err := l.tail(ctx, s.old[len(s.old)-1])
 	if err != nil {
