@@ -121,7 +121,7 @@ var imports = []importRow{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
 			"admin/health admin/metrics broker/share broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
-			"tiering/marker tiering/verify cluster/tables",
+			"tiering/marker tiering/owner tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
@@ -277,7 +277,7 @@ var imports = []importRow{
 	{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
-			"tiering/checkpoint tiering/objectstore tiering/restore",
+			"tiering/checkpoint tiering/objectstore tiering/owner tiering/restore",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{
@@ -330,7 +330,7 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/node",
 		may: ". admin/console cmd/firn/cli cmd/firn/export/worker cmd/firn/demo cmd/firn/httpapi " +
-			"node/transfer tiering/objectstore", // firn tier copy, which no Go program needs
+			"node/restore node/transfer tiering/objectstore tiering/owner", // firn tier copy and adopt, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},
 	{ // a client, whatever node it is shown

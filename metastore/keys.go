@@ -39,6 +39,7 @@ import (
 //	'G' cluster group topic              offsets that a group has committed at an attached cluster
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
+//	'W' number(8)                        token of a generation, one of the newest
 //	'x' id                               erasure, without its partitions
 //	'y' id partition(4)                  its range and progress in a partition
 const (
@@ -71,6 +72,7 @@ const (
 	keySourceGroup  = 'G'
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
+	keyGeneration   = 'W'
 	keyErasure      = 'x'
 	keyErased       = 'y'
 )

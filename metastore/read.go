@@ -3,7 +3,6 @@ package metastore
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -60,8 +59,12 @@ func (s *Store) Garbage() ([]command.Garbage, error) {
 
 // DeletedTopics lists the deleted topics that may still have objects in the bucket.
 func (s *Store) DeletedTopics() ([]command.DeletedTopic, error) {
+	return tierScan(s.scanTier).deletedTopics()
+}
+
+func (scan tierScan) deletedTopics() ([]command.DeletedTopic, error) {
 	var all []command.DeletedTopic
-	err := s.scanTier([]byte{keyDeletedTopic}, func(key, value []byte) error {
+	err := scan([]byte{keyDeletedTopic}, func(key, value []byte) error {
 		topic, err := parseDeletedTopic(kafka.UUID(key[1:]), value)
 		all = append(all, topic)
 		return err
@@ -96,29 +99,6 @@ func (s *Store) Uncollected() (newest uint64, err error) {
 	return newest, err
 }
 
-// Predecessors lists the clusters that have written objects for topics of this one, deleted topics included.
-func (s *Store) Predecessors() ([]kafka.UUID, error) {
-	img := s.Image()
-	var all []kafka.UUID
-	add := func(origins []kafka.UUID) {
-		for _, origin := range origins {
-			if origin != img.ClusterID && !slices.Contains(all, origin) {
-				all = append(all, origin)
-			}
-		}
-	}
-	for topic := range img.Headings() {
-		if !topic.Attached() {
-			add(topic.Origins)
-		}
-	}
-	deleted, err := s.DeletedTopics()
-	for _, topic := range deleted {
-		add(topic.Origins)
-	}
-	return all, err
-}
-
 // Reserved lists the upload ids that are reserved for a partition, in no particular order: there may be an object under
 // each that is not committed yet.
 func (s *Store) Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error) {
@@ -150,8 +130,12 @@ func (s *Store) Pins() ([]command.Pin, error) {
 
 // Checkpoints lists the newest durable checkpoints, at most command.KeptCheckpoints, the oldest first.
 func (s *Store) Checkpoints() ([]command.CheckpointID, error) {
+	return tierScan(s.scanTier).checkpoints()
+}
+
+func (scan tierScan) checkpoints() ([]command.CheckpointID, error) {
 	var all []command.CheckpointID
-	err := s.scanTier([]byte{keyCheckpoint}, func(key, _ []byte) error {
+	err := scan([]byte{keyCheckpoint}, func(key, _ []byte) error {
 		all = append(all, parseCheckpoint(key))
 		return nil
 	})

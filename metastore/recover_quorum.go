@@ -206,6 +206,9 @@ func (r *Recovery) SetBrokerConfigs(all map[string]map[string]string) error {
 func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
 	partition, found := r.image.PartitionByID(tp)
 	if !found {
+		partition, found = r.image.DeletedPartition(tp)
+	}
+	if !found {
 		return nil, nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
 	}
 	step := &transition{batch: r.batch, image: r.image}

@@ -256,7 +256,8 @@ func TestPredecessorsAreAlsoThoseOfDeletedTopics(t *testing.T) {
 			}
 		}
 		n.propose(command.DeleteTopic{ID: id("deleted"), ElapsedMs: 1})
-		clusters, err := n.store.Predecessors()
+		record, err := n.store.BucketRecord()
+		clusters := record.Predecessors
 		if want := []kafka.UUID{id("first"), id("second")}; !slices.Equal(clusters, want) || err != nil {
 			t.Errorf("%v, %v, want %v", clusters, err, want)
 		}

@@ -106,6 +106,8 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 		return nil, nil
 	case command.CheckpointWritten:
 		return nil, t.checkpointWritten(cmd)
+	case command.TakeGeneration:
+		return nil, t.takeGeneration(cmd)
 	case command.LapseReservations:
 		return t.lapseReservations(cmd)
 	case command.Collected:

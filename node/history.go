@@ -1,12 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
-	mathrand "math/rand/v2"
 	"path"
 
 	"github.com/firnlog/firn/cluster/registration"
@@ -23,11 +18,11 @@ import (
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
 	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/upload"
@@ -37,9 +32,9 @@ import (
 // history is the second stage of a node: the bucket, the parts that move logs into it and back, and those that look
 // after it.
 type history struct {
-	bucket      objectstore.Bucket
+	bucket      objectstore.Bucket // behind the guard
 	checkpoints *checkpoint.Writer
-	claim       *checkpoint.Claim
+	guard       *owner.Guard
 	tier        *tiering.Manager
 	reads       *attach.Stores
 	attachments *attach.Service
@@ -51,16 +46,15 @@ type history struct {
 
 // openHistory opens the bucket and makes the parts, which run once there are partitions.
 func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (*history, error) {
-	bucket, err := openOwnBucket(ctx, parts, b, deps)
+	h := &history{}
+	unguarded, err := h.openOwnBucket(ctx, parts, b, deps)
 	if err != nil {
 		return nil, err
 	}
-	h, cluster, tier := &history{bucket: bucket, proof: newProof(b, bucket)}, b.Meta.Image().ClusterID, &b.Config.Tier
-	claim := checkpoint.NewClaim(bucket, cluster, b.Meta.Predecessors)
-	h.claim = claim
+	bucket, cluster, tier := h.bucket, b.Meta.Image().ClusterID, &b.Config.Tier
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
-		Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta, Claim: claim, Uncollected: b.Meta.Uncollected,
+		Bucket: unguarded, Metadata: b.Meta, Quorum: b.Meta, Ownership: h.guard, Uncollected: b.Meta.Uncollected,
 		SavedOffsets: b.Meta.SavedOffsets,
 		Level:        func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
 		Internal:     kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
@@ -75,7 +69,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Parked: b.Logs, Layers: b.Layers,
-		Checkpointed: h.checkpoints.Await, Claim: claim, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
+		Checkpointed: h.checkpoints.Await, Claim: h.guard, Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
 	})
@@ -105,74 +99,6 @@ func newPacker(b *base.Base) *pack.Packer {
 		},
 		FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b), LeaveBytes: 2 * b.Config.Log.ReserveBytes,
 	})
-}
-
-// newProof makes the proof that this node has the object store of its cluster.
-func newProof(b *base.Base, bucket objectstore.Bucket) *marker.Proof {
-	proof := &marker.Proof{
-		Logger: b.Logger, NodeID: b.Config.NodeID, ClusterID: b.Meta.Image().ClusterID, Bucket: bucket,
-		Image: b.Meta.Image, Quorum: b.Meta, Store: b.State.Space(state.SpaceVerify), SyncStore: b.State.Flush,
-	}
-	if store, explicit := b.Config.Settings.Lookup("firn.object.store"); explicit {
-		proof.URL = store
-	}
-	return proof
-}
-
-// OpenBucket opens the object store. A store that is wrong refuses the start; one that cannot be reached does not: hot
-// topics work without it.
-func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
-	objectstore.Bucket, error,
-) {
-	return openBucket(ctx, parts, cfg, deps, objectstore.Dependencies{})
-}
-
-// openedKey holds the digest of the URL that the node has opened last. The URL itself may have a password.
-const openedKey = "opened"
-
-// openOwnBucket opens the node's object store. Only the first start with a URL creates the root of a file:// bucket.
-func openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (
-	objectstore.Bucket, error,
-) {
-	if deps.Bucket != nil {
-		return deps.Bucket, nil
-	}
-	notes, digest := b.State.Space(state.SpaceVerify), sha256.Sum256([]byte(b.Config.ObjectStore))
-	opened, err := notes.Get([]byte(openedKey))
-	if err != nil {
-		return nil, err
-	}
-	reopen := bytes.Equal(opened, digest[:])
-	bucket, err := openBucket(ctx, parts, b.Config, deps, objectstore.Dependencies{
-		Heavy: b.Heavy, Reopen: reopen, InUse: lease.InUse(b.Meta.Reserved),
-	})
-	if err != nil || reopen {
-		return bucket, err
-	}
-	return bucket, notes.Set([]byte(openedKey), digest[:])
-}
-
-func openBucket(
-	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, own objectstore.Dependencies,
-) (objectstore.Bucket, error) {
-	if deps.Bucket != nil {
-		return deps.Bucket, nil
-	}
-	deps = deps.withDefaults()
-	own.Logger, own.Registerer, own.FS, own.Rand = deps.Logger, deps.Registry, deps.FS, newRand()
-	store, err := objectstore.Open(ctx, cfg.ObjectStore, own)
-	if err != nil {
-		return nil, fmt.Errorf("firn.object.store: %w", err)
-	}
-	parts.OnClose("the object store", store.Close)
-	parts.Run("object store", store.Run)
-	return store, nil
-}
-
-// newRand makes a generator for waits between attempts, which must differ from node to node.
-func newRand() *mathrand.Rand {
-	id := kafka.NewUUID()
-	return mathrand.New(mathrand.NewPCG(binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:])))
 }
 
 // newCache makes the disk cache of what is read from the bucket.

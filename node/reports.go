@@ -74,7 +74,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			CertificateEnds: b.Channels.CertificateEnds, IgnoredSettings: cfg.Settings.Ignored,
 			MetadataDir: cfg.MetadataDir, ReserveBytes: cfg.Log.ReserveBytes, CheckpointInterval: cfg.Tier.CheckpointInterval,
 			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
-			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Claim: h.claim, Proof: h.proof,
+			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Guard: h.guard, Proof: h.proof,
 			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self, Shares: p.shares,
 			Registry: func() *health.Registry { return registryHealth(b, p) },
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
 )
 
 // warehouseOf returns the URL of the location of a node's tables. It is empty if the catalog chooses.
@@ -56,11 +57,16 @@ func mayExport(ctx context.Context, b *base.Base, h *history) error {
 	case strings.Contains(b.Config.Export.Warehouse+"/", "/"+img.ClusterID.Hex()+"/"):
 		return errors.New("firn.export.warehouse is inside the cluster's own prefix: choose a prefix outside it")
 	}
-	switch err := h.claim.Check(ctx); {
+	err := h.guard.Ping(ctx) // a successor continues the same tables, so its claim must not wait for the next check
+	if err == nil {
+		err = h.guard.Allow(ctx)
+	}
+	switch {
+	case err == nil, errors.Is(err, owner.ErrNotShared):
+		return nil
 	case errors.Is(err, checkpoint.ErrSuperseded):
 		return fmt.Errorf("a superseded cluster exports nothing: %w", err)
-	case err != nil:
-		return fmt.Errorf("check that no restore has taken over the object store: %w", err)
+	default:
+		return fmt.Errorf("tables wait until the cluster is known to own its object store: %w", err)
 	}
-	return nil
 }

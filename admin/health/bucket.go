@@ -6,11 +6,32 @@ import (
 	"github.com/firnlog/firn/admin/view"
 )
 
+// ownership reports the nodes that have stopped changing the bucket.
+func (j *judge) ownership() {
+	const effect = ". Nothing is uploaded or deleted, and local segments stay on disk."
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Superseded }); first != nil {
+		j.find("bucket_taken_over", view.Critical, s,
+			"Another cluster was restored from this cluster's prefix in the bucket"+because(first.Bucket.Evidence)+effect,
+			"Stop this cluster and use the other one. `firn consume` copies records that only this cluster has.")
+	}
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Wrong }); first != nil {
+		j.find("bucket_wrong", view.Critical, s,
+			"The object store of "+ids("node", s.brokers)+" is not the one that the cluster has used, or is an incomplete "+
+				"copy of it"+because(first.Bucket.Evidence)+effect,
+			"Correct `firn.object.store` and restart, or finish copying the objects. If they are permanently lost, stop one "+
+				"node and run `firn tier adopt` with its settings.")
+	}
+	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Ahead }); first != nil {
+		j.find("bucket_ahead", view.Critical, s,
+			"The bucket is ahead of this cluster, which runs from old disk snapshots or has a clone"+
+				because(first.Bucket.Evidence)+effect,
+			"Stop this cluster. Use the copy that is current or, if it is lost, run `firn restore`. To continue with this "+
+				"one instead, stop the other and run `firn tier adopt`, which lists what that gives up.")
+	}
+}
+
 func (j *judge) bucket() {
-	s, _ := j.nodesWith(func(r *Report) bool { return r.Bucket.Superseded })
-	j.find("bucket_taken_over", view.Critical, s,
-		"Another cluster was restored from this cluster's prefix in the bucket, so this cluster has stopped uploading.",
-		"Stop this cluster and use the other one.")
+	j.ownership()
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Error != "" }); first != nil {
 		j.find("bucket_silent", view.Warning, s,
 			"The object store is not responding to "+ids("node", s.brokers)+because(first.Bucket.Error)+
@@ -24,7 +45,7 @@ func (j *judge) bucket() {
 				": a restore from the bucket would lose the changes to topics, settings and committed offsets since then.",
 			"Check the log of {that node|those nodes} for the cause. Checkpoints need the object store and the metadata quorum.")
 	}
-	s, _ = j.nodesWith(func(r *Report) bool { return r.Bucket.Missing })
+	s, _ := j.nodesWith(func(r *Report) bool { return r.Bucket.Missing })
 	j.find("bucket_missing", view.Notice, s,
 		"The cluster has no object store, so it cannot use tiered storage and cannot be restored from a bucket.",
 		"Set `firn.object.store` to the same value on all nodes.")

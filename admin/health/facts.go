@@ -110,6 +110,9 @@ type Certificate struct {
 type Bucket struct {
 	Missing    bool   // the cluster has none that all nodes see
 	Superseded bool   // another cluster has taken it over
+	Wrong      bool   `json:",omitempty"` // it lacks what the cluster has written
+	Ahead      bool   `json:",omitempty"` // another copy of the cluster's metadata has written to it
+	Evidence   string `json:",omitempty"` // for the three fields above
 	Error      string // why it does not answer
 	// CheckpointsLate is for how long the node has not done its part of the checkpoints, if that is too long.
 	CheckpointsLate time.Duration

@@ -118,6 +118,8 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[1].SetAside = trouble("orders") }, "warning logs_set_aside", "`firn topic compact orders`"},
 		{func(f *Facts) { f.Reports[1].Bucket.Error = "refused" }, "warning bucket_silent", "is not responding to node 2 (refused)"},
 		{func(f *Facts) { f.Reports[1].Bucket.Superseded = true }, "critical bucket_taken_over", "Stop this cluster"},
+		{func(f *Facts) { f.Reports[1].Bucket.Wrong = true }, "critical bucket_wrong", "`firn.object.store`"},
+		{func(f *Facts) { f.Reports[1].Bucket.Ahead = true }, "critical bucket_ahead", "`firn restore`"},
 		{func(f *Facts) { f.Reports[1].Bucket.Missing = true }, "notice bucket_missing", "`firn.object.store`"},
 		{func(f *Facts) { f.Reports[0].Bucket.CheckpointsLate = 3 * time.Hour }, "warning checkpoints_old", "on node 1 for 3 hours"},
 		{func(f *Facts) { f.Reports[0].Uploads, f.Reports[1].Uploads = trouble("a"), trouble("b") }, "warning uploads_behind",

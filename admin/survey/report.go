@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/owner"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
@@ -135,15 +135,18 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 	if !trusted {
 		ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
 		defer cancel()
-		switch err := w.Claim.Check(ctx); {
-		case errors.Is(err, checkpoint.ErrSuperseded):
-			return health.Bucket{Superseded: true}
-		case err != nil:
+		if err := w.Guard.Ping(ctx); err != nil {
 			bucket.Error = err.Error()
-		default:
+		} else {
 			w.mu.Lock()
 			w.bucketAt = time.Now()
 			w.mu.Unlock()
+		}
+	}
+	if stop := w.Guard.Stopped(); stop != nil {
+		return health.Bucket{
+			Superseded: stop.Cause == owner.TakenOver, Wrong: stop.Cause == owner.WrongStore, Ahead: stop.Cause == owner.Ahead,
+			Evidence: stop.Evidence,
 		}
 	}
 	if late := w.Checkpoints.SinceSuccess(); late > w.CheckpointInterval+checkpointsPatience {

@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/marker"
+	"github.com/firnlog/firn/tiering/owner"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
@@ -64,7 +65,7 @@ type Watch struct {
 	Tier        *tiering.Manager
 	Verifier    *verify.Verifier
 	Checkpoints *checkpoint.Writer
-	Claim       *checkpoint.Claim
+	Guard       *owner.Guard
 	Proof       *marker.Proof
 	Tables      func() []tables.Status
 

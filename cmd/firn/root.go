@@ -71,7 +71,7 @@ func rootCommand() *cobra.Command {
 		link.Command(),
 		undo.Command(),
 		erase.Command(),
-		tier.Command(node.TierCopyCommand()),
+		tier.Command(node.TierCopyCommand(), node.TierAdoptCommand()),
 		node.RestoreCommand(),
 		logfiles.Command(),
 		bench.Command(),

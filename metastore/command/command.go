@@ -67,6 +67,7 @@ const (
 	TypeChangeLink          Type = 80
 	TypeFollowLink          Type = 81
 	TypeRaiseLeaderEpochs   Type = 82
+	TypeTakeGeneration      Type = 90
 	TypeRecordLogStart      Type = 93
 	TypeRequestDigests      Type = 96
 	TypeReportDigests       Type = 97
@@ -135,6 +136,7 @@ func (t Type) String() string {
 		TypeChangeLink:          "change_link",
 		TypeFollowLink:          "follow_link",
 		TypeRaiseLeaderEpochs:   "raise_leader_epochs",
+		TypeTakeGeneration:      "take_generation",
 		TypeRecordLogStart:      "record_log_start",
 		TypeRequestDigests:      "request_digests",
 		TypeReportDigests:       "report_digests",
@@ -324,6 +326,8 @@ func readTierBody(kind Type, version uint8, c *Cursor) Command {
 		return Unpin{ID: c.UUID()}
 	case TypeCheckpointWritten:
 		return readCheckpointWritten(c)
+	case TypeTakeGeneration:
+		return TakeGeneration{Number: c.Uvarint(), Token: c.UUID()}
 	case TypeTierCleaned:
 		return readTierCleaned(c)
 	case TypeRecordLogStart:

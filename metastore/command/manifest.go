@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -182,6 +184,11 @@ func (c Unpin) appendBody(dst []byte) []byte { return append(dst, c.ID[:]...) }
 
 // KeptCheckpoints is how many of the newest checkpoints the state remembers.
 const KeptCheckpoints = 8
+
+// Compare orders checkpoints as their keys are ordered.
+func (c CheckpointID) Compare(other CheckpointID) int {
+	return cmp.Or(cmp.Compare(c.Index, other.Index), bytes.Compare(c.ID[:], other.ID[:]))
+}
 
 // CheckpointWritten says that a checkpoint is durable in the bucket. One that is older than the newest known is
 // refused: somebody else has written it. It has no result beyond the error.

@@ -16,6 +16,8 @@ func SafetyFixes() []SafetyFix {
 			"are not compressed"},
 		{Level9, "a compaction that commits at the moment when a legal hold is set may still remove records"},
 		{Level9, "a delayed request to delete a topic may delete it again after an undo"},
+		{Level9, "a clone of the cluster, or a node that starts from an old disk snapshot while the bucket is " +
+			"unreachable, may replace the checkpoints in the bucket"},
 		{Level9, "nodes with different metadata go unnoticed, and an unclean election can choose a corrupt replica"},
 		{Level9, "an upload that takes longer than `firn.tier.upload.deadline.ms` starts again, so a slow link can stop " +
 			"all uploads"},

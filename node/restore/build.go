@@ -67,8 +67,14 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkErasures(b.Meta.Image()); err != nil {
 		return err
 	}
-	if err := r.claim(ctx); err != nil {
-		return err
+	for _, step := range []func() error{
+		func() error { return r.checkOwnBucket(ctx, b) },
+		func() error { return r.claim(ctx) },
+		func() error { return r.discardAttempt(ctx, b) },
+	} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
 	if err := b.Register(ctx, nil); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/owner"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
@@ -265,9 +266,16 @@ func findHistory(
 	if err != nil {
 		return nil, err
 	}
+	missed, err := owner.Inherit(ctx, bucket, left)
+	if err != nil {
+		return nil, err
+	}
 	found, err := plan.Continue(ctx, bucket, left, lost)
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
+	}
+	if err := left.Inherit(missed); err != nil { // afterwards, because a change moves the index that Continue compares
+		return nil, err
 	}
 	return found, recoverLevel(left, found, knownLevel(node.BaseOptions(cfg, deps).Features))
 }

@@ -72,6 +72,9 @@ func (s *Source) Copy(ctx context.Context, from, to *objectstore.Store, progress
 	if err == nil {
 		err = checkTarget(ctx, to, clusters)
 	}
+	if err == nil {
+		err = checkBehind(ctx, from, to, s.cluster)
+	}
 	if err != nil {
 		return report, err
 	}
@@ -136,6 +139,21 @@ func checkTarget(ctx context.Context, bucket *objectstore.Store, clusters []kafk
 		}
 	}
 	return nil
+}
+
+// checkBehind rejects a destination that the node has used after the source. The copy would bring deleted and erased
+// records back.
+func checkBehind(ctx context.Context, from, to *objectstore.Store, cluster kafka.UUID) error {
+	source, err := checkpoint.NewestKey(ctx, from, cluster)
+	if err != nil {
+		return err
+	}
+	destination, err := checkpoint.NewestKey(ctx, to, cluster)
+	if err == nil && destination > source {
+		err = fmt.Errorf("%s has a newer checkpoint of this cluster than %s, so there is nothing to copy: start the node "+
+			"with firn.object.store set to the destination", to, from)
+	}
+	return err
 }
 
 // markerOf is the key of the object that nodes put where several of them share a bucket.

@@ -20,6 +20,8 @@ type Partitions struct {
 	Manifests *manifest.Manifests // what is in the bucket
 	Rewriter  *rewrite.Rewriter   // cleans what is in the bucket
 	ElapsedMs func() int64        // of the metadata
+	// Disowned reports whether the bucket has failed the ownership check, so that it may lack what is uploaded.
+	Disowned func() bool
 	// Expire removes the hidden records of a led partition that are due.
 	Expire func(context.Context, kafka.TopicIDPartition) error
 }

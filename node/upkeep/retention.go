@@ -26,7 +26,9 @@ func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 	if _, err := partition.Log(); err != nil || partition.Attached() {
 		return nil
 	}
-	return &retainedLog{partition: partition, image: p.Image, manifests: p.Manifests, expire: p.Expire}
+	return &retainedLog{
+		partition: partition, image: p.Image, manifests: p.Manifests, expire: p.Expire, disowned: p.Disowned,
+	}
 }
 
 // retainedLog shows retention a partition: its local log, and its remote part where it has one.
@@ -35,6 +37,7 @@ type retainedLog struct {
 	image     func() *image.Image
 	manifests *manifest.Manifests
 	expire    func(context.Context, kafka.TopicIDPartition) error
+	disowned  func() bool
 	seen      int64 // the shown start of the tier state on which State was based
 	followed  bool  // State was that of a follower
 }
@@ -82,6 +85,9 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	state.Tiered, state.RemoteEnd, state.LeaderStart = true, tier.End, tier.Start
 	state.ShownStart = r.seen
 	if !cfg.RemoteStorageEnable { // what is remote is about to go, so that no local copy may
+		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
+	}
+	if r.disowned() {
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
 	tree, err := r.manifests.Get(ctx, r.partition.ID())

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/internal/access"
@@ -48,7 +49,7 @@ func TestAChangeOfRightsWritesItsShardAlsoAfterAFailure(t *testing.T) {
 		if written := len(w.keys(shardPrefix(ours))) - shards; written != 1 || len(w.read().Access.ACLs) != 201 {
 			t.Errorf("%d shards are written, and %d ACLs read", written, len(w.read().Access.ACLs))
 		}
-		w.fail(func(call objectstore.Call) bool { return isRootKey(ours, call.Key) })
+		w.fail(func(call objectstore.Call) bool { return strings.HasSuffix(call.Key, rootSuffix) })
 		w.editACLs(1, (*image.Image).WithoutACL)
 		w.fail(func(objectstore.Call) bool { return false })
 		if w.pass(w.interval); len(w.read().Access.ACLs) != 200 {

@@ -33,6 +33,9 @@ const (
 // or collected any more.
 var ErrSuperseded = errors.New("another cluster has taken over this cluster's prefix in the bucket")
 
+// ErrNotOwner says that the ownership check has failed, whatever the cause.
+var ErrNotOwner = errors.New("this cluster does not own the bucket")
+
 // TakenError says who has taken over a cluster.
 type TakenError struct {
 	Cluster, Successor kafka.UUID
@@ -133,40 +136,4 @@ func encodeClaim(cluster, by kafka.UUID, now time.Time) []byte {
 		panic(err) // strings and a number can always be encoded
 	}
 	return append(data, '\n')
-}
-
-// Claim is a cluster's right to its part of the bucket, and to that of the clusters it was restored from.
-type Claim struct {
-	bucket       objectstore.Bucket
-	cluster      kafka.UUID
-	predecessors func() ([]kafka.UUID, error)
-}
-
-// NewClaim makes the claim of a cluster. predecessors are the clusters whose objects its topics still have; nil: none.
-func NewClaim(bucket objectstore.Bucket, cluster kafka.UUID, predecessors func() ([]kafka.UUID, error)) *Claim {
-	return &Claim{bucket: bucket, cluster: cluster, predecessors: predecessors}
-}
-
-// Check asks the bucket whether the claim still holds: ErrSuperseded if it does not, another error if the bucket cannot
-// tell. Whoever is about to write a checkpoint or to delete something asks first.
-func (c *Claim) Check(ctx context.Context) error {
-	clusters := []kafka.UUID{c.cluster}
-	if c.predecessors != nil {
-		predecessors, err := c.predecessors()
-		if err != nil {
-			return err
-		}
-		clusters = append(clusters, predecessors...)
-	}
-	for _, cluster := range clusters {
-		owner, err := Owner(ctx, c.bucket, cluster)
-		if err != nil {
-			return err
-		}
-		if owner != c.cluster {
-			return fmt.Errorf("%w: cluster %s owns the data of cluster %s in the bucket", ErrSuperseded, owner.Hex(),
-				cluster.Hex())
-		}
-	}
-	return nil
 }

@@ -43,29 +43,6 @@ func TestOfManyWhoTakeAClusterOverOneSucceeds(t *testing.T) {
 	}
 }
 
-func TestAClaimHoldsUntilSomebodyElseClaims(t *testing.T) {
-	bucket, now := objectstore.NewMemory(), time.UnixMilli(1000)
-	check := func(cluster kafka.UUID, predecessors ...kafka.UUID) error {
-		return NewClaim(bucket, cluster, func() ([]kafka.UUID, error) { return predecessors, nil }).Check(t.Context())
-	}
-	must(t, check(ours))
-	if err := check(theirs, ours); !errors.Is(err, ErrSuperseded) {
-		t.Errorf("objects of a cluster that nobody has taken over: %v", err)
-	}
-	must(t, Take(t.Context(), bucket, ours, theirs, now))
-	must(t, check(theirs, ours))
-	if err := check(ours); !errors.Is(err, ErrSuperseded) {
-		t.Errorf("the old cluster: %v", err)
-	}
-	must(t, Take(t.Context(), bucket, theirs, third, now)) // a restore of a restore
-	must(t, check(third, theirs, ours))
-	for _, old := range []error{check(ours), check(theirs, ours)} {
-		if !errors.Is(old, ErrSuperseded) {
-			t.Errorf("an old cluster: %v", old)
-		}
-	}
-}
-
 func TestOnlyANamedSuccessorIsReplaced(t *testing.T) {
 	bucket, now := objectstore.NewMemory(), time.UnixMilli(1000)
 	must(t, Take(t.Context(), bucket, ours, theirs, now))
@@ -74,9 +51,8 @@ func TestOnlyANamedSuccessorIsReplaced(t *testing.T) {
 		t.Errorf("another successor is named: %v", err)
 	}
 	must(t, Replace(t.Context(), bucket, ours, theirs, third, now))
-	if err := NewClaim(bucket, theirs, func() ([]kafka.UUID, error) { return []kafka.UUID{ours}, nil }).Check(t.Context()); !errors.Is(err,
-		ErrSuperseded) {
-		t.Errorf("whoever was replaced: %v", err)
+	if owner, err := Owner(t.Context(), bucket, ours); owner != third || err != nil {
+		t.Errorf("the owner is %s, %v", owner.Hex(), err)
 	}
 	must(t, Replace(t.Context(), bucket, theirs, id(9), third, now)) // nobody had taken it over
 }

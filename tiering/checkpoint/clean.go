@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,6 +22,12 @@ func (w *Writer) load(ctx context.Context) error {
 	}
 	w.roots, w.orphans, w.force = nil, nil, true // whether the newest one was recorded is not known
 	w.strays, w.sweptAt, w.access = nil, time.Time{}, nil
+	w.tracker.dirtyAll() // the newest one that can be read may be older than the last one written
+	if w.lost {
+		if keys, err = w.recordedOrOlder(keys); err != nil {
+			return err
+		}
+	}
 	for _, object := range keys {
 		root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, object)
 		var corrupt *CorruptError
@@ -37,6 +44,36 @@ func (w *Writer) load(ctx context.Context) error {
 		w.roots = append(w.roots, root)
 	}
 	w.loaded = true
+	return nil
+}
+
+// recordedOrOlder leaves out the roots after the newest recorded one, which an adoption gives up.
+func (w *Writer) recordedOrOlder(roots []objectstore.ObjectInfo) ([]objectstore.ObjectInfo, error) {
+	recorded, err := w.options.Quorum.Checkpoints()
+	return slices.DeleteFunc(roots, func(root objectstore.ObjectInfo) bool {
+		later := len(recorded) == 0 || root.Key > KeyOf(w.options.ClusterID, recorded[len(recorded)-1])
+		if later {
+			w.orphans = append(w.orphans, root.Key)
+		}
+		return later
+	}), err
+}
+
+// dropMissing removes the shards from a draft that the bucket lacks, so that they are written again.
+func (w *Writer) dropMissing(ctx context.Context, d *draft) error {
+	present := map[string]bool{}
+	err := w.options.Bucket.List(ctx, shardPrefix(w.options.ClusterID), "", func(object objectstore.ObjectInfo) error {
+		present[object.Key] = true
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("list the checkpoint shards: %w", err)
+	}
+	for id, ref := range d.refs {
+		if !present[ref.key(w.options.ClusterID)] {
+			d.drop(id)
+		}
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -202,7 +203,7 @@ func TestHistory19ACheckpointThatArrivesLateIsNotTheNewest(t *testing.T) {
 		}
 		late, arrived := make(chan struct{}), make(chan struct{})
 		w.fail(func(call objectstore.Call) bool {
-			if call.Operation == objectstore.OpPut && isRootKey(ours, call.Key) {
+			if call.Operation == objectstore.OpPut && strings.HasSuffix(call.Key, rootSuffix) {
 				close(arrived)
 				<-late
 				w.fail(nil)

@@ -61,11 +61,11 @@ func (w *Writer) ask(ctx context.Context, index uint64, reports []report) error 
 // brokers do not see the same one, and what is uploaded here would be out of the others' reach.
 func (w *Writer) found(ctx context.Context, newest command.CheckpointID) error {
 	if newest != w.followed {
-		root := Root{ClusterID: w.options.ClusterID, Index: newest.Index, ID: newest.ID}
-		object, err := w.options.Bucket.Stat(ctx, root.Key())
+		key := KeyOf(w.options.ClusterID, newest)
+		object, err := w.options.Bucket.Stat(ctx, key)
 		if errors.Is(err, objectstore.ErrNotFound) {
 			return fmt.Errorf("%s, which the controller wrote, is not in this broker's object store; check that "+
-				"firn.object.store is the same on all nodes: %w", root.Key(), err)
+				"firn.object.store is the same on all nodes: %w", key, err)
 		}
 		if err != nil {
 			return fmt.Errorf("find the latest checkpoint: %w", err)

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -37,3 +38,16 @@ func (b *tracedBucket) List(ctx context.Context, prefix, after string, visit fun
 	}
 	return b.Bucket.List(ctx, prefix, after, visit)
 }
+
+// unclaimed is the ownership of a cluster that only a claim can end. Package owner has the real one.
+type unclaimed struct{ bucket objectstore.Bucket }
+
+func (u unclaimed) Inspect(ctx context.Context) (bool, error) {
+	owner, err := Owner(ctx, u.bucket, ours)
+	if err == nil && owner != ours {
+		err = fmt.Errorf("%w: %w: %s", ErrNotOwner, ErrSuperseded, owner.Hex())
+	}
+	return false, err
+}
+
+func (unclaimed) Advance(context.Context) error { return nil }

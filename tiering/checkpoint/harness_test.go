@@ -170,7 +170,7 @@ func (w *world) begin() {
 	bucket := &tracedBucket{Bucket: w.bucket, world: w}
 	w.writer = NewWriter(Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: w.broker, ClusterID: ours, Bucket: bucket, Metadata: w.meta,
-		Quorum: w.meta, Claim: NewClaim(bucket, ours, nil),
+		Quorum: w.meta, Ownership: unclaimed{bucket},
 		Uncollected: func() (uint64, error) { return w.meta.garbage, nil },
 		Internal:    kafka.IsInternalTopic, Interval: w.interval, Level: levelIn,
 		NewID: func() kafka.UUID { w.random++; return kafka.UUID{0xee, 15: w.random} },

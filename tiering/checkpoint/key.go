@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 const (
@@ -25,23 +26,28 @@ func shardPrefix(cluster kafka.UUID) string { return cluster.Hex() + shardFolder
 func claimKey(cluster kafka.UUID) string    { return cluster.Hex() + claimName }
 
 // Key is the root's key.
-func (r *Root) Key() string {
-	return fmt.Sprintf("%s%0*d-%s%s", rootPrefix(r.ClusterID), indexDigits, r.Index, r.ID.Hex(), rootSuffix)
+func (r *Root) Key() string { return KeyOf(r.ClusterID, r.id()) }
+
+func (r *Root) id() command.CheckpointID { return command.CheckpointID{Index: r.Index, ID: r.ID} }
+
+// KeyOf returns the key of a checkpoint's root.
+func KeyOf(cluster kafka.UUID, id command.CheckpointID) string {
+	return fmt.Sprintf("%s%0*d-%s%s", rootPrefix(cluster), indexDigits, id.Index, id.ID.Hex(), rootSuffix)
 }
 
 func (s *shardRef) key(cluster kafka.UUID) string {
 	return shardPrefix(cluster) + s.id.Hex() + shardSuffix
 }
 
-// isRootKey tells whether a key under a root prefix is one that this package writes.
-func isRootKey(cluster kafka.UUID, key string) bool {
+// parseRootKey reports false for a key under a root prefix that this package does not write.
+func parseRootKey(cluster kafka.UUID, key string) (command.CheckpointID, bool) {
 	name, found := strings.CutPrefix(key, rootPrefix(cluster))
 	if !found || len(name) != indexDigits+1+idDigits+len(rootSuffix) || !strings.HasSuffix(name, rootSuffix) {
-		return false
+		return command.CheckpointID{}, false
 	}
-	_, err := strconv.ParseUint(name[:indexDigits], 10, 64)
-	_, idErr := parseHex(name[indexDigits+1:][:idDigits])
-	return err == nil && idErr == nil && name[indexDigits] == '-'
+	index, err := strconv.ParseUint(name[:indexDigits], 10, 64)
+	id, idErr := parseHex(name[indexDigits+1:][:idDigits])
+	return command.CheckpointID{Index: index, ID: id}, err == nil && idErr == nil && name[indexDigits] == '-'
 }
 
 // parseHex reads an id of 32 hexadecimal digits.

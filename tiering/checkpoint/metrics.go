@@ -9,6 +9,7 @@ type metrics struct {
 	index      prometheus.Gauge
 	lastTime   prometheus.Gauge
 	superseded prometheus.Gauge
+	notOwner   prometheus.Gauge
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
@@ -27,9 +28,12 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 		superseded: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_superseded",
 			Help: "1 while another cluster owns this cluster's prefix in the bucket, so that nothing is uploaded."}),
+		notOwner: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "firn_tier_not_owner",
+			Help: "1 while the bucket is the wrong one, is ahead of the node or belongs to another cluster."}),
 	}
 	if registerer != nil {
-		registerer.MustRegister(m.written, m.errors, m.bytes, m.index, m.lastTime, m.superseded)
+		registerer.MustRegister(m.written, m.errors, m.bytes, m.index, m.lastTime, m.superseded, m.notOwner)
 	}
 	return m
 }

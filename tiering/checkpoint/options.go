@@ -33,6 +33,15 @@ type Quorum interface {
 	Ask(ctx context.Context, kind byte, question []byte) ([]byte, error)
 }
 
+// Ownership decides whether the cluster may write checkpoints; owner.Guard is one.
+type Ownership interface {
+	// Inspect asks the bucket. The error is an ErrNotOwner if nothing may be written. lost says that the next checkpoint
+	// must not rely on the earlier ones, and is due at once.
+	Inspect(ctx context.Context) (lost bool, err error)
+	// Advance obtains the right to write one checkpoint.
+	Advance(ctx context.Context) error
+}
+
 // Journal is a partition of __consumer_offsets, with what the groups have committed that it belongs to.
 type Journal struct {
 	Partition int32
@@ -53,7 +62,7 @@ type Options struct {
 	Bucket     objectstore.Bucket
 	Metadata   Metadata
 	Quorum     Quorum
-	Claim      *Claim
+	Ownership  Ownership // nil: nobody else can own the bucket
 	// Uncollected is the highest index of the metadata log at which something became garbage that has to wait for two
 	// checkpoints without it; 0 if nothing does. Nil: nothing ever does.
 	Uncollected func() (uint64, error)

@@ -57,7 +57,7 @@ func (n *node) write(bucket objectstore.Bucket, run func(func(context.Context) e
 	cluster := n.meta.Image().ClusterID
 	n.writer = NewWriter(Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: n.id, ClusterID: cluster, Bucket: bucket, Metadata: n.meta,
-		Quorum: n.meta, Claim: NewClaim(bucket, cluster, n.meta.Predecessors), Uncollected: n.meta.Uncollected,
+		Quorum: n.meta, Uncollected: n.meta.Uncollected,
 		Level: levelIn, Interval: time.Hour, NewID: kafka.NewUUID,
 	})
 	n.meta.Serve(rpc.Checkpoint, n.writer.Answer)

@@ -99,7 +99,7 @@ func readNewest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 func listRoots(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) ([]objectstore.ObjectInfo, error) {
 	var roots []objectstore.ObjectInfo
 	err := bucket.List(ctx, rootPrefix(cluster), "", func(object objectstore.ObjectInfo) error {
-		if isRootKey(cluster, object.Key) {
+		if _, isRoot := parseRootKey(cluster, object.Key); isRoot {
 			roots = append(roots, object)
 		}
 		return nil
@@ -108,6 +108,16 @@ func listRoots(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 		return nil, fmt.Errorf("list the checkpoints of cluster %s: %w", cluster.Hex(), err)
 	}
 	return roots, nil
+}
+
+// ListIDs lists the checkpoints of a cluster, oldest first, whether they can be read or not.
+func ListIDs(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) ([]command.CheckpointID, error) {
+	roots, err := listRoots(ctx, bucket, cluster)
+	ids := make([]command.CheckpointID, len(roots))
+	for i, root := range roots {
+		ids[i], _ = parseRootKey(cluster, root.Key)
+	}
+	return ids, err
 }
 
 // NewestKey is the key of the newest checkpoint of a cluster, whether it can be read or not; "" if there is none. As

@@ -114,6 +114,14 @@ type found struct {
 	bytes int64
 }
 
+// abandonedSuffix follows the key of a segment in that of its mark, which a listing therefore returns next.
+const abandonedSuffix = ".abandoned"
+
+// Abandon marks a segment, so that RollForward never continues a log with it.
+func Abandon(ctx context.Context, bucket objectstore.Bucket, key segment.Key) error {
+	return putObject(ctx, bucket, key.String()+abandonedSuffix, []byte("`firn tier adopt` has given up this segment.\n"))
+}
+
 // listBeyond lists the segments that begin at the edge or later, by offset; of one offset the best first.
 func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]found, error) {
 	var objects []found
@@ -122,6 +130,8 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 	err := bucket.List(ctx, prefix, after, func(object objectstore.ObjectInfo) error {
 		if key, err := segment.ParseKey(object.Key); err == nil { // others are nothing of ours
 			objects = append(objects, found{key, object.Size})
+		} else if last := len(objects) - 1; last >= 0 && object.Key == objects[last].key.String()+abandonedSuffix {
+			objects = objects[:last]
 		}
 		return nil
 	})

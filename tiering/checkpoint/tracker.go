@@ -130,6 +130,13 @@ func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked in
 	return t.image, dirty, t.asked
 }
 
+// dirtyAll has the next checkpoint look at every shard.
+func (t *tracker) dirtyAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.all = true
+}
+
 func (t *tracker) put(dirty map[shardID]struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -35,6 +35,7 @@ type Writer struct {
 	loaded   bool    // what the bucket has is known
 	roots    []*Root // those that the bucket has, oldest first
 	orphans  []string
+	lost     bool   // the bucket lacks the last recorded checkpoint, or an operator has adopted it
 	force    bool   // the last checkpoint may not be recorded in the metadata
 	term     uint64 // in which this broker is the controller
 	// followed is the newest checkpoint of another controller that was found in the bucket.
@@ -78,7 +79,7 @@ func (w *Writer) Apply(img *image.Image, delta image.Delta) {
 }
 
 // Await returns once a checkpoint has the topic as it is now: until then no segment of it may become part of the log,
-// since a restore would not know to whom it belongs. ErrSuperseded says that none ever may.
+// since a restore would not know to whom it belongs. ErrNotOwner says that none may be written.
 func (w *Writer) Await(ctx context.Context, topic kafka.TopicID) error {
 	return w.tracker.await(ctx, topic)
 }
@@ -109,14 +110,15 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, ErrSuperseded):
-			w.supersede(err)
+		case errors.Is(err, ErrNotOwner):
+			w.stop(err)
 		case err != nil:
 			w.metrics.errors.Inc()
 			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to write checkpoint, retrying", "err", err)
 			wait, wake = backoff.Next(), nil
 		default:
 			w.metrics.superseded.Set(0)
+			w.metrics.notOwner.Set(0)
 			w.succeeded.Store(new(time.Now()))
 			backoff.Reset()
 		}
@@ -134,13 +136,15 @@ func (w *Writer) pause() time.Duration {
 	return w.options.Interval
 }
 
-// supersede lets everybody know that the bucket is another cluster's. The claims are looked at again later: who put
-// them there may take them away.
-func (w *Writer) supersede(err error) {
-	w.metrics.superseded.Set(1)
-	w.options.Logger.Error("stopped uploading to tiered storage because another cluster has taken over; stop this "+
-		"cluster, or restore the other one again", "err", err)
+// stop ends the waits for a checkpoint. The next round checks again, since an operator may have removed the cause.
+func (w *Writer) stop(err error) {
+	w.metrics.notOwner.Set(1)
+	if errors.Is(err, ErrSuperseded) {
+		w.metrics.superseded.Set(1)
+	}
+	w.options.Logger.Error("stopped uploading to tiered storage and deleting from it", "err", err)
 	w.tracker.stop(err)
+	w.loaded = false // another owner may change the checkpoints
 }
 
 // round does what there is to do.
@@ -151,8 +155,14 @@ func (w *Writer) round(ctx context.Context) (err error) {
 	if shared := w.options.Shared; shared != nil && !shared(w.options.Metadata.Image()) {
 		return nil
 	}
-	if err := w.options.Claim.Check(ctx); err != nil {
-		return err
+	if w.options.Ownership != nil {
+		if w.lost, err = w.options.Ownership.Inspect(ctx); err != nil {
+			return err
+		}
+	}
+	if w.lost {
+		w.loaded, w.offsetsAt = false, time.Time{}
+		clear(w.reported) // those shards may be lost too
 	}
 	if w.options.Metadata.Image().Controller != w.options.BrokerID {
 		w.loaded = false // another one writes
@@ -223,6 +233,11 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 ) {
 	last := w.newest()
 	d := newDraft(last, w.level())
+	if w.lost {
+		if err := w.dropMissing(ctx, d); err != nil {
+			return nil, false, err
+		}
+	}
 	if err := w.writeTopics(ctx, d, img, dirty); err != nil {
 		return nil, false, err
 	}
@@ -316,7 +331,13 @@ func (w *Writer) checkReign() error {
 
 // writeRoot makes the checkpoint: what it names is there.
 func (w *Writer) writeRoot(ctx context.Context, root *Root) error {
-	if err := w.checkReign(); err != nil {
+	err := w.checkReign()
+	if err == nil && w.options.Ownership != nil {
+		if err = w.options.Ownership.Advance(ctx); err == nil {
+			err = w.checkReign() // it takes several requests
+		}
+	}
+	if err != nil {
 		return err
 	}
 	object := seal(segment.KindCheckpoint, root.version(), root.append(nil))
@@ -329,8 +350,8 @@ func (w *Writer) writeRoot(ctx context.Context, root *Root) error {
 	w.metrics.index.Set(float64(root.Index))
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	_, err := w.options.Metadata.Propose(ctx, command.CheckpointWritten{
-		Checkpoint: command.CheckpointID{Index: root.Index, ID: root.ID}, ElapsedMs: w.options.Metadata.ElapsedMs(),
+	_, err = w.options.Metadata.Propose(ctx, command.CheckpointWritten{
+		Checkpoint: root.id(), ElapsedMs: w.options.Metadata.ElapsedMs(),
 	})
 	if err != nil {
 		return fmt.Errorf("record a checkpoint: %w", err)

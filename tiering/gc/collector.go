@@ -254,6 +254,14 @@ func (c *Collector) lapse(ctx context.Context, now int64) error {
 	return nil
 }
 
+// forget records that objects are gone. In a wrong store they would only seem to be.
+func (c *Collector) forget(ctx context.Context, cmd command.Command) error {
+	if err := c.checkClaim(ctx); err != nil {
+		return err
+	}
+	return c.propose(ctx, cmd)
+}
+
 // proposeTimeout ends the wait for the metastore. What is collected here may be proposed any number of times.
 const proposeTimeout = 30 * time.Second
 

@@ -86,7 +86,7 @@ func (c *Collector) deleteBatch(ctx context.Context, batch []command.Garbage) er
 	if err := c.delete(ctx, keys); err != nil || len(objects) == 0 {
 		return err
 	}
-	return c.propose(ctx, command.Collected{Objects: objects})
+	return c.forget(ctx, command.Collected{Objects: objects})
 }
 
 func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, known bool) {
@@ -138,7 +138,7 @@ func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) er
 			}
 		}
 	}
-	return c.propose(ctx, command.Collected{Objects: []command.CollectedObject{piece.Object()}})
+	return c.forget(ctx, command.Collected{Objects: []command.CollectedObject{piece.Object()}})
 }
 
 // findExpired returns the objects under a prefix whose ranges lie wholly in that of an expired piece.
@@ -236,7 +236,7 @@ func (c *Collector) deleteLapsed(ctx context.Context, tp kafka.TopicIDPartition,
 	for len(objects) > 0 {
 		batch := objects[:min(len(objects), maxBatch)]
 		objects = objects[len(batch):]
-		if err := c.propose(ctx, command.Collected{Objects: batch}); err != nil {
+		if err := c.forget(ctx, command.Collected{Objects: batch}); err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,7 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 			nextMs = min(nextMs, quiet)
 			continue
 		}
-		if err := c.propose(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
+		if err := c.forget(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
 			return 0, err
 		}
 		c.options.Logger.Info("deleted all objects of a deleted topic",

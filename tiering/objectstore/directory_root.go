@@ -17,10 +17,43 @@ const opener = ".open"
 // reopenDirectory opens a bucket that has been opened before, and never creates its root. While the root is missing,
 // every operation fails with ErrUnavailable.
 func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
-	if d := newDirectory(fsys, dir); d.checkRoot() != nil {
+	d := newDirectory(fsys, dir)
+	if d.checkRoot() != nil {
 		return d, nil
 	}
+	if err := d.noteReplaced(); err != nil {
+		return nil, fmt.Errorf("open the bucket in %s: %w", dir, err)
+	}
 	return NewDirectory(fsys, dir)
+}
+
+// replacedName is the file that keeps an operator's declaration that the objects are lost, until the node has acted on
+// it. The declaration is an empty scratch folder, which no Directory leaves behind.
+const replacedName = scratchFolder + "/replaced"
+
+func (d *Directory) noteReplaced() error {
+	if names, err := d.fs.List(path.Join(d.dir, scratchFolder)); err != nil || len(names) > 0 {
+		return nil //nolint:nilerr // there is no declaration, and opening the bucket reports a failure
+	}
+	return vfs.WriteFileAtomic(d.fs, path.Join(d.dir, replacedName), []byte("The objects were declared lost.\n"))
+}
+
+// Replaced reports whether an operator has declared the objects of a directory store lost, by creating its scratch
+// folder. Only a store that is opened with Reopen notices that.
+func (s *Store) Replaced() bool {
+	if s.directory == nil {
+		return false
+	}
+	_, err := s.directory.fs.Stat(path.Join(s.directory.dir, replacedName))
+	return err == nil
+}
+
+// ForgetReplaced withdraws the declaration, so that it does not cover a later loss.
+func (s *Store) ForgetReplaced() error {
+	if !s.Replaced() {
+		return nil
+	}
+	return s.directory.fs.Remove(path.Join(s.directory.dir, replacedName))
 }
 
 // checkRoot returns an error if the root is gone, or is as empty as the mount point of a volume that is not mounted.
@@ -55,6 +88,9 @@ func (d *Directory) ensureOpen(ctx context.Context) error {
 		return nil
 	}
 	if err := d.checkRoot(); err != nil {
+		return err
+	}
+	if err := d.noteReplaced(); err != nil {
 		return err
 	}
 	return d.open()

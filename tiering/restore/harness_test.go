@@ -150,7 +150,7 @@ func (c *cluster) checkpoint() {
 	c.t.Helper()
 	writer := checkpoint.NewWriter(checkpoint.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: 1, ClusterID: old, Bucket: c.bucket, Metadata: c, Quorum: c,
-		Claim: checkpoint.NewClaim(c.bucket, old, nil), Interval: time.Hour, NewID: newID,
+		Interval: time.Hour, NewID: newID,
 		Level: func(*image.Image) int16 { return c.level }, Internal: kafka.IsInternalTopic,
 	})
 	writer.Apply(c.image, image.Delta{Index: c.image.Index, Reset: true})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -99,9 +98,17 @@ func (s *session) checkOwner(ctx context.Context) error {
 		return err
 	}
 	var health view.Health
-	if s.ask(ctx, view.PathHealth, &health) == nil &&
-		slices.ContainsFunc(health.Findings, func(f view.HealthFinding) bool { return f.Check == "bucket_taken_over" }) {
-		return export.ErrSuperseded
+	if s.ask(ctx, view.PathHealth, &health) != nil {
+		health.Findings = nil
+	}
+	for _, finding := range health.Findings {
+		switch finding.Check {
+		case "bucket_taken_over":
+			return export.ErrSuperseded
+		case "bucket_ahead":
+			return errors.New("the cluster runs from old disk snapshots or is a clone, so its records must not enter the " +
+				"table: see `firn cluster health`")
+		}
 	}
 	return nil
 }

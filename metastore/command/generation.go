@@ -1,0 +1,37 @@
+package command
+
+import (
+	"encoding/binary"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// KeptGenerations is how many generations the metadata remembers: four hours of checkpoints at the default interval.
+const KeptGenerations = 256
+
+// Generation is the right to write one checkpoint. Two copies of a cluster's metadata can reach the same number, but
+// never with the same token.
+type Generation struct {
+	Number uint64
+	Token  kafka.UUID
+}
+
+// TakeGeneration records a generation before its object is created in the bucket. It is rejected unless the number is
+// above all earlier ones. It has no result beyond the error.
+type TakeGeneration Generation
+
+// Type is TypeTakeGeneration.
+func (TakeGeneration) Type() Type { return TypeTakeGeneration }
+
+func (TakeGeneration) neededLevel() int16 { return Level9 }
+
+func (c TakeGeneration) appendBody(dst []byte) []byte {
+	return append(binary.AppendUvarint(dst, c.Number), c.Token[:]...)
+}
+
+// BucketRecord is what the metadata knows of the cluster's place in the bucket.
+type BucketRecord struct {
+	Checkpoints  []CheckpointID // the newest durable ones, oldest first
+	Generations  []Generation   // the newest ones, oldest first
+	Predecessors []kafka.UUID   // the clusters that have written objects for topics of this one
+}

@@ -1,0 +1,115 @@
+package metastore
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
+)
+
+// tierScan visits the keys of the tier space that have a prefix.
+type tierScan func(prefix []byte, visit func(key, value []byte) error) error
+
+func scanOf(batch *state.Batch) tierScan {
+	return func(prefix []byte, visit func(key, value []byte) error) error {
+		return batch.Scan(state.SpaceTier, state.Prefix(prefix), visit)
+	}
+}
+
+func generationKey(number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{keyGeneration}, number)
+}
+
+func (scan tierScan) generations() (all []command.Generation, err error) {
+	err = scan([]byte{keyGeneration}, func(key, value []byte) error {
+		if len(key) != 1+8 || len(value) != len(kafka.UUID{}) {
+			return fmt.Errorf("the record %x is corrupt", key)
+		}
+		all = append(all, command.Generation{Number: binary.BigEndian.Uint64(key[1:]), Token: kafka.UUID(value)})
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the generations: %w", err)
+	}
+	return all, nil
+}
+
+func (t *transition) takeGeneration(cmd command.TakeGeneration) error {
+	known, err := scanOf(t.batch).generations()
+	t.note(err)
+	if cmd.Token.IsZero() || len(known) > 0 && cmd.Number <= known[len(known)-1].Number {
+		return fmt.Errorf("generation %d has no token or was already taken: %w", cmd.Number, kafka.InvalidRequest)
+	}
+	for ; len(known) >= command.KeptGenerations; known = known[1:] {
+		t.batch.Delete(state.SpaceTier, generationKey(known[0].Number))
+	}
+	t.batch.Set(state.SpaceTier, generationKey(cmd.Number), cmd.Token[:])
+	return nil
+}
+
+// BucketRecord returns what the ownership check compares with the bucket.
+func (s *Store) BucketRecord() (command.BucketRecord, error) {
+	return tierScan(s.scanTier).bucketRecord(s.Image())
+}
+
+// BucketRecord is that of the Store, as of the end of the log.
+func (r *Recovery) BucketRecord() (command.BucketRecord, error) {
+	return scanOf(r.batch).bucketRecord(r.image)
+}
+
+func (scan tierScan) bucketRecord(img *image.Image) (record command.BucketRecord, err error) {
+	if record.Checkpoints, err = scan.checkpoints(); err != nil {
+		return record, err
+	}
+	if record.Generations, err = scan.generations(); err != nil {
+		return record, err
+	}
+	record.Predecessors, err = scan.predecessors(img)
+	return record, err
+}
+
+// predecessors lists the clusters that have written objects for topics of this one, deleted topics included.
+func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
+	var all []kafka.UUID
+	add := func(origins []kafka.UUID) {
+		for _, origin := range origins {
+			if origin != img.ClusterID && !slices.Contains(all, origin) {
+				all = append(all, origin)
+			}
+		}
+	}
+	for topic := range img.Headings() {
+		if !topic.Attached() {
+			add(topic.Origins)
+		}
+	}
+	deleted, err := scan.deletedTopics()
+	for _, topic := range deleted {
+		add(topic.Origins)
+	}
+	return all, err
+}
+
+// Inherit records checkpoints and generations that only the lost nodes knew as the cluster's own.
+func (r *Recovery) Inherit(record command.BucketRecord) error {
+	if len(record.Generations)+len(record.Checkpoints) == 0 {
+		return nil
+	}
+	return r.change(func(t *transition) error {
+		for _, generation := range record.Generations {
+			if err := t.takeGeneration(command.TakeGeneration(generation)); err != nil {
+				return err
+			}
+		}
+		for _, checkpoint := range record.Checkpoints {
+			if err := t.checkpointWritten(command.CheckpointWritten{Checkpoint: checkpoint}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,150 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/lease"
+	"github.com/firnlog/firn/tiering/marker"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
+)
+
+// OpenBucket opens the object store. A store that is wrong refuses the start; one that cannot be reached does not: hot
+// topics work without it.
+func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
+	objectstore.Bucket, error,
+) {
+	return openBucket(ctx, parts, cfg, deps, objectstore.Dependencies{})
+}
+
+// openedKey holds the digest of the URL that has passed the ownership check last. The URL itself may have a password.
+const openedKey = "opened"
+
+// openOwnBucket opens the node's object store and its guard. Only a new URL creates the root of a file:// bucket.
+func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (
+	objectstore.Bucket, error,
+) {
+	name := b.Config.ObjectStore
+	if deps.Bucket != nil {
+		name = "in place of " + name
+	}
+	notes, digest := b.State.Space(state.SpaceVerify), sha256.Sum256([]byte(name))
+	opened, err := notes.Get([]byte(openedKey))
+	if err != nil {
+		return nil, err
+	}
+	reopen := bytes.Equal(opened, digest[:])
+	bucket, err := openBucket(ctx, parts, b.Config, deps, objectstore.Dependencies{
+		Heavy: b.Heavy, Reopen: reopen, InUse: lease.InUse(b.Meta.Reserved),
+	})
+	if err != nil {
+		return nil, err
+	}
+	store, _ := bucket.(*objectstore.Store) // nil in tests
+	h.proof = newProof(b)
+	h.guard, err = owner.NewGuard(owner.Options{
+		Logger: b.Logger, Writer: WriterName(b.Config.NodeID), Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta,
+		Notes: notes, SyncNotes: b.State.Flush, Shared: h.proof.Shared, Interval: b.Config.Tier.CheckpointInterval,
+		Now: b.Now, Moved: opened != nil && !reopen && !b.Restoring,
+		Replaced: func() bool { return store != nil && store.Replaced() },
+		Passed: func() error {
+			if b.Restoring { // the restore may name the store by another URL than the node does
+				return nil
+			}
+			err := notes.Set([]byte(openedKey), digest[:])
+			if store != nil {
+				err = errors.Join(err, store.ForgetReplaced())
+			}
+			return err
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	h.bucket = h.guard.Bucket()
+	h.proof.Bucket = h.bucket
+	return bucket, checkAtStart(ctx, b, h.guard, store)
+}
+
+// startCheckTimeout is how long a single node waits for its first ownership check. An unreachable store must not keep
+// it from starting; it writes nothing there until a later check has passed.
+const startCheckTimeout = 3 * time.Second
+
+// checkAtStart keeps a single node from starting with a wrong store, or from outdated disks. After a takeover it starts,
+// because it may have records that the restore lacks.
+func checkAtStart(ctx context.Context, b *base.Base, guard *owner.Guard, store *objectstore.Store) error {
+	if !isSingle(b.Meta.Image()) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
+	defer cancel()
+	_, err := guard.Inspect(ctx)
+	switch stop, stopped := errors.AsType[*owner.StopError](err); {
+	case !stopped || stop.Cause == owner.TakenOver:
+		return nil
+	case store == nil:
+		return stop
+	default:
+		return fmt.Errorf("cannot use the object store %s: %w", store, stop)
+	}
+}
+
+func isSingle(img *image.Image) bool { return len(img.Voters) <= 1 && len(img.Brokers) <= 1 }
+
+// WriterName names a node in the bucket. Clones have the same id, so it includes the host.
+func WriterName(id kafka.BrokerID) string {
+	host, err := os.Hostname()
+	if err != nil {
+		return fmt.Sprint("node ", id)
+	}
+	return fmt.Sprintf("node %d on %s", id, host)
+}
+
+// newProof makes the proof that this node has the object store of its cluster.
+func newProof(b *base.Base) *marker.Proof {
+	proof := &marker.Proof{
+		Logger: b.Logger, NodeID: b.Config.NodeID, ClusterID: b.Meta.Image().ClusterID,
+		Image: b.Meta.Image, Quorum: b.Meta, Store: b.State.Space(state.SpaceVerify), SyncStore: b.State.Flush,
+	}
+	if store, explicit := b.Config.Settings.Lookup("firn.object.store"); explicit {
+		proof.URL = store
+	}
+	return proof
+}
+
+func openBucket(
+	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies, own objectstore.Dependencies,
+) (objectstore.Bucket, error) {
+	if deps.Bucket != nil {
+		return deps.Bucket, nil
+	}
+	deps = deps.withDefaults()
+	own.Logger, own.Registerer, own.FS, own.Rand = deps.Logger, deps.Registry, deps.FS, newRand()
+	store, err := objectstore.Open(ctx, cfg.ObjectStore, own)
+	if err != nil {
+		return nil, fmt.Errorf("firn.object.store: %w", err)
+	}
+	parts.OnClose("the object store", store.Close)
+	parts.Run("object store", store.Run)
+	return store, nil
+}
+
+// newRand makes a generator for waits between attempts, which must differ from node to node.
+func newRand() *mathrand.Rand {
+	id := kafka.NewUUID()
+	return mathrand.New(mathrand.NewPCG(binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:])))
+}

@@ -1,0 +1,99 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
+	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
+)
+
+// AdoptOptions say what Adopt does.
+type AdoptOptions struct {
+	// Execute records the adoption. Without it, nothing is changed.
+	Execute bool
+}
+
+// AdoptReport is what a cluster gives up by continuing with an object store that fails the ownership check.
+type AdoptReport struct {
+	Store string `json:"store"`
+	// Cause is why the store fails the check. It is empty if it passes, or is already adopted.
+	Cause    owner.Cause `json:"cause"`
+	Evidence string      `json:"evidence"`
+	// Adopted says that the controller takes the store over with its next checkpoint.
+	Adopted bool `json:"adopted"`
+	owner.Losses
+}
+
+// Adopt lets the cluster of a stopped node continue with a store that lacks its objects, or that is ahead of it.
+func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, options AdoptOptions) (
+	report *AdoptReport, err error,
+) {
+	if !cfg.Tier.Enabled {
+		return nil, errors.New("remote.log.storage.system.enable is false: the node has no object store to adopt")
+	}
+	files := node.BaseOptions(cfg, deps)
+	files.Registerer = prometheus.NewRegistry() // these metrics are not served
+	parts := lifecycle.New(files.Logger)
+	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
+	metadata, err := base.OpenRecovery(parts, files)
+	if err != nil {
+		return nil, err
+	}
+	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
+	if err != nil {
+		return nil, err
+	}
+	adoption, err := owner.PlanAdoption(ctx, bucket, metadata)
+	if err != nil {
+		return nil, err
+	}
+	report = &AdoptReport{Adopted: adoption.Pending}
+	if store, named := bucket.(*objectstore.Store); named {
+		report.Store = store.String()
+	}
+	if report.Losses, err = adoption.Losses(ctx); err != nil {
+		return nil, fmt.Errorf("compare the object store with the metadata: %w", err)
+	}
+	if adoption.Stop == nil {
+		return report, nil
+	}
+	report.Cause, report.Evidence, report.Adopted = adoption.Stop.Cause, adoption.Stop.Evidence, options.Execute
+	if options.Execute {
+		err = adoption.Execute(ctx, node.WriterName(cfg.NodeID), files.Now())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return report, nil
+}
+
+// checkOwnBucket keeps a restore from taking over a cluster for a node that could not use the bucket.
+func (r *restoration) checkOwnBucket(ctx context.Context, b *base.Base) error {
+	if !r.existing {
+		return nil
+	}
+	if err := owner.Check(ctx, r.bucket, b.Meta); err != nil {
+		return fmt.Errorf("topics can be restored into this node only from its own object store: %w", err)
+	}
+	return nil
+}
+
+// discardAttempt gives up what an interrupted restore has written under the id that this one uses again.
+func (r *restoration) discardAttempt(ctx context.Context, b *base.Base) error {
+	if r.unfinished == nil {
+		return nil
+	}
+	adoption, err := owner.PlanAdoption(ctx, r.bucket, b.Meta)
+	if err != nil {
+		return err
+	}
+	return adoption.Execute(ctx, node.WriterName(b.Config.NodeID), b.Now())
+}

@@ -1,0 +1,169 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// offline returns a checker for metadata that has nothing to catch up with.
+func offline(bucket objectstore.Bucket, metadata Metadata) *checker {
+	return &checker{
+		bucket: bucket, cluster: metadata.Image().ClusterID, metadata: metadata,
+		catchUp: func(context.Context) error { return nil },
+	}
+}
+
+// Check runs the ownership check once, for a command that has the metadata of a node to itself.
+func Check(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) error {
+	v, err := offline(bucket, metadata).check(ctx)
+	if err != nil {
+		return err
+	}
+	return v.err()
+}
+
+// Inherit returns the newest checkpoint and generation in the bucket if the metadata lacks them. A quorum recovery,
+// which continues from what the bucket has, records them as its own. It fails with a wrong store.
+func Inherit(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) (command.BucketRecord, error) {
+	var missed command.BucketRecord
+	v, err := offline(bucket, metadata).check(ctx)
+	switch {
+	case err != nil || v.adopted:
+		return missed, err
+	case v.stop != nil && v.stop.Cause == WrongStore && newestOf(v.checkpoints).Compare(v.newest()) <= 0:
+		return missed, v.stop
+	}
+	if newest := newestOf(v.checkpoints); newest.Compare(v.newest()) > 0 {
+		missed.Checkpoints = []command.CheckpointID{newest}
+	}
+	if g := v.generation; g != nil && !g.token().IsZero() && g.number >= nextNumber(v.record.Generations, nil) {
+		missed.Generations = []command.Generation{{Number: g.number, Token: g.token()}}
+	}
+	return missed, nil
+}
+
+// Adoption is an operator's request to continue with a bucket that fails the ownership check.
+type Adoption struct {
+	// Stop is why the bucket fails the check. It is nil if there is nothing to adopt.
+	Stop *StopError
+	// Pending says that the bucket is already adopted, and that the controller has not written its checkpoint yet.
+	Pending bool
+
+	checker *checker
+	verdict *verdict
+}
+
+// PlanAdoption checks a bucket against the metadata of a stopped node. It fails if another cluster owns the objects.
+func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) (*Adoption, error) {
+	record, err := metadata.BucketRecord()
+	if err != nil {
+		return nil, err
+	}
+	// What the node has noted of earlier checks is not known here, so every doubt counts.
+	c := offline(bucket, metadata)
+	c.suspect, c.unproved = newestOf(record.Checkpoints), newestOf(record.Checkpoints)
+	c.suspect.Index = max(c.suspect.Index, 1)
+	v, err := c.check(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if v.stop != nil && v.stop.Cause == TakenOver {
+		return nil, v.stop
+	}
+	return &Adoption{Stop: v.stop, Pending: v.adopted, checker: c, verdict: v}, nil
+}
+
+// Execute records the adoption in the bucket. That removes nothing: the controller carries it out with its next
+// checkpoint, and only if its metadata still has the same newest one. So an outdated node of a healthy cluster cannot
+// do harm with it.
+func (a *Adoption) Execute(ctx context.Context, writer string, now time.Time) error {
+	if a.Stop == nil {
+		return nil
+	}
+	return a.checker.adopt(ctx, a.verdict, writer, now)
+}
+
+func (c *checker) adopt(ctx context.Context, v *verdict, writer string, now time.Time) error {
+	for _, predecessor := range v.unclaimed {
+		if err := checkpoint.Take(ctx, c.bucket, predecessor, c.cluster, now); err != nil {
+			return err
+		}
+	}
+	object := generation{
+		number: nextNumber(v.record.Generations, v.generations), Writer: writer, WrittenAt: now.UnixMilli(),
+		Adoption: &adoption{
+			Checkpoint: checkpoint.KeyOf(c.cluster, v.newest()), Found: v.checkpointKeys(c.cluster),
+			Ahead: v.stop.Cause == Ahead,
+		},
+	}
+	created, err := object.create(ctx, c.bucket, c.cluster)
+	if err == nil && !created {
+		err = errors.New("another node is writing to the bucket under this cluster's id: stop it first")
+	}
+	return err
+}
+
+// giveUp carries out an adoption. It removes what a restore would prefer to this cluster's next checkpoint, and marks
+// the segments with which a restore would continue its logs. Every step can be repeated.
+func (c *checker) giveUp(ctx context.Context, v *verdict) error {
+	if v.adoption.Adoption.Ahead {
+		if err := c.abandonSegments(ctx); err != nil {
+			return fmt.Errorf("mark the remote segments that were given up: %w", err)
+		}
+	}
+	keys := keysOf(v.generations[:len(v.generations)-1])
+	for _, id := range v.checkpoints {
+		if id.Compare(v.newest()) > 0 {
+			keys = append(keys, checkpoint.KeyOf(c.cluster, id))
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	if err := c.bucket.Delete(ctx, keys...); err != nil {
+		return fmt.Errorf("delete the checkpoints that were given up: %w", err)
+	}
+	return nil
+}
+
+func (c *checker) abandonSegments(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(workers)
+	var err error
+	for _, topic := range ownTopics(c.metadata.Image()) {
+		if err = c.listBeyond(ctx, topic, func(key segment.Key) {
+			group.Go(func() error { return checkpoint.Abandon(ctx, c.bucket, key) })
+		}); err != nil {
+			break
+		}
+	}
+	return errors.Join(group.Wait(), err)
+}
+
+// listBeyond visits the segments of a topic that the cluster has written past the remote ends in the metadata.
+func (c *checker) listBeyond(ctx context.Context, topic *image.Topic, visit func(segment.Key)) error {
+	return c.bucket.List(ctx, segment.TopicPrefix(c.cluster, topic.ID), "", func(object objectstore.ObjectInfo) error {
+		key, err := segment.ParseKey(object.Key)
+		if err == nil && key.Kind == segment.KindSegment && key.EndOffset > remoteEnd(topic, key.Partition.Partition) {
+			visit(key)
+		}
+		return nil
+	})
+}
+
+func remoteEnd(topic *image.Topic, partition int32) int64 {
+	if int(partition) >= len(topic.Partitions) || topic.Partitions[partition].Tier == nil {
+		return 0
+	}
+	return topic.Partitions[partition].Tier.End
+}

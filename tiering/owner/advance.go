@@ -1,0 +1,72 @@
+package owner
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// Advance implements checkpoint.Ownership. From feature level 9 it takes the next generation: in the metadata first, so
+// that no controller of this cluster can mistake it for a foreign one, and then in the bucket, where a clone may have
+// been faster.
+func (g *Guard) Advance(ctx context.Context) error {
+	g.mu.Lock()
+	v := g.decided.verdict
+	g.mu.Unlock()
+	var err error
+	if v == nil || v.stop != nil || v.adopted {
+		if v, err = g.fresh(ctx); err != nil {
+			return err
+		}
+	}
+	if v.adopted { // the adoption is the generation of this checkpoint
+		return g.checker.giveUp(ctx, v)
+	}
+	if g.options.Metadata.Image().FeatureLevel(command.Feature) < command.Level9 {
+		return nil
+	}
+	number, err := g.take(ctx, v)
+	if err != nil {
+		return err
+	}
+	if v, err = g.fresh(ctx); err != nil {
+		return err
+	}
+	if v.generation == nil || v.generation.number < number {
+		return fmt.Errorf("generation %d is not listed after it was written", number)
+	}
+	if surplus := len(v.generations) - keptObjects; surplus >= keptObjects {
+		if err := g.options.Bucket.Delete(ctx, keysOf(v.generations[:surplus])...); err != nil {
+			g.options.Logger.Warn("failed to delete old generations, retrying with the next checkpoint", "err", err)
+		}
+	}
+	return nil
+}
+
+func (g *Guard) take(ctx context.Context, v *verdict) (uint64, error) {
+	record, err := g.options.Metadata.BucketRecord()
+	if err != nil {
+		return 0, err
+	}
+	next := command.TakeGeneration{Number: nextNumber(record.Generations, v.generations), Token: kafka.NewUUID()}
+	proposing, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if _, err := g.options.Quorum.Propose(proposing, next); err != nil {
+		return 0, fmt.Errorf("take a generation: %w", err)
+	}
+	object := generation{
+		number: next.Number, Token: next.Token.Hex(), Writer: g.options.Writer, WrittenAt: g.options.Now().UnixMilli(),
+	}
+	_, err = object.create(ctx, g.options.Bucket, g.checker.cluster) // the check that follows tells who has won
+	return next.Number, err
+}
+
+func keysOf(objects []listed) []string {
+	keys := make([]string, len(objects))
+	for i, object := range objects {
+		keys[i] = object.Key
+	}
+	return keys
+}

@@ -1,0 +1,189 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Metadata is the metadata of a running or a stopped node.
+type Metadata interface {
+	Image() *image.Image
+	// Items returns a partition's tier state and the top level of its manifest, also in a deleted topic.
+	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
+	BucketRecord() (command.BucketRecord, error)
+}
+
+// checker compares the metadata with a bucket. It is not safe for concurrent use.
+type checker struct {
+	bucket   objectstore.Bucket
+	cluster  kafka.UUID
+	metadata Metadata
+	// catchUp returns once the metadata has every committed command.
+	catchUp func(context.Context) error
+	// suspect is a checkpoint that was beyond the log when it was first seen, or zero. The log may have passed it since.
+	suspect command.CheckpointID
+	// unproved is a checkpoint that does not vouch for the segments, or zero: the store is a copy, and they may have been
+	// uploaded after it.
+	unproved command.CheckpointID
+	// missing is the segment by which the store was last found wrong, or "". That still counts when retention has removed
+	// it from the log, since the right store has it and must delete it.
+	missing string
+
+	read map[listed]known
+}
+
+// verdict is the result of a check that got its responses.
+type verdict struct {
+	*evidence
+	record command.BucketRecord
+	stop   *StopError // nil for the owner
+	// lost says that the owner must write a checkpoint before anything else.
+	lost bool
+	// adopted says that this checkpoint carries out an operator's adoption.
+	adopted bool
+	// beyond is the checkpoint that has caused the stop, if one has.
+	beyond command.CheckpointID
+}
+
+func (v *verdict) newest() command.CheckpointID { return newestOf(v.record.Checkpoints) }
+
+const (
+	// maxAttempts bounds how often a check is repeated because the cluster has written a checkpoint meanwhile.
+	maxAttempts = 3
+	// gatherTimeout bounds a few small requests with their retries, and catchUpTimeout two elections.
+	gatherTimeout  = time.Minute
+	catchUpTimeout = 15 * time.Second
+)
+
+func (c *checker) check(ctx context.Context) (v *verdict, err error) {
+	for range maxAttempts {
+		if v, err = c.checkOnce(ctx); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	if err == nil && v.stop == nil {
+		c.missing = ""
+	}
+	return v, err
+}
+
+func (c *checker) checkOnce(ctx context.Context) (*verdict, error) {
+	before, err := c.metadata.BucketRecord()
+	if err != nil {
+		return nil, err
+	}
+	gathering, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	e, err := c.gather(gathering, before.Predecessors)
+	if err != nil {
+		return nil, err
+	}
+	v := c.judge(e, before)
+	if e.takenOver == nil && (v.stop != nil || v.lost) {
+		// The metadata of this node may be behind. Whatever the cluster had written before the listings is in it afterwards.
+		now, err := c.current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if newest := newestOf(now.Checkpoints); newest != v.newest() && !e.has(newest) {
+			return nil, errChanged
+		}
+		v = c.judge(e, now)
+	}
+	if v.stop != nil || v.adopted || !v.lost && (c.unproved != v.newest() || c.unproved.ID.IsZero()) {
+		return v, nil
+	}
+	v.stop, err = c.checkSegments(ctx, v)
+	return v, err
+}
+
+func (c *checker) current(ctx context.Context) (command.BucketRecord, error) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if err := c.catchUp(ctx); err != nil {
+		return command.BucketRecord{}, fmt.Errorf("check who owns the bucket: %w", err)
+	}
+	return c.metadata.BucketRecord()
+}
+
+// judge decides all that needs no look at the segments.
+func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
+	v := &verdict{evidence: e, record: record}
+	own, theirs := v.newest(), newestOf(e.checkpoints)
+	v.lost = !e.has(own)
+	adopts := e.adoption != nil && e.adoption.Adoption.Checkpoint == checkpoint.KeyOf(c.cluster, own)
+	switch {
+	case e.takenOver != nil:
+		v.stop = e.takenOver
+	case adopts && len(e.unclaimed) == 0 && isSubset(e.checkpointKeys(c.cluster), e.adoption.Adoption.Found):
+		v.lost, v.adopted = true, true
+	case e.adoption != nil && !adopts && v.lost:
+		v.stop = stop(Ahead, "another copy of the metadata has adopted it: %s", e.adoption.origin())
+	case e.generation != nil && e.generation.standingIn(record.Generations) == foreign:
+		v.stop = stop(Ahead, "%s, which the metadata lacks", e.generation.origin())
+	case theirs.Compare(own) > 0 && c.isBeyond(theirs):
+		v.stop = stop(Ahead, "it has the checkpoint %s, which the metadata lacks", checkpoint.KeyOf(c.cluster, theirs))
+		v.beyond = theirs
+	case len(e.unclaimed) > 0 && v.lost:
+		v.stop = stop(WrongStore, "it lacks the latest checkpoint, and the claim on cluster %s", e.unclaimed[0].Hex())
+	case len(e.unclaimed) > 0: // an operator has given the objects back
+		v.stop = ownedBy(e.unclaimed[0], e.unclaimed[0])
+	}
+	return v
+}
+
+// isBeyond reports whether this log cannot have produced a checkpoint. One that is merely not recorded may be the
+// cluster's own: a controller can fail between the write and the record.
+func (c *checker) isBeyond(id command.CheckpointID) bool {
+	return id.Index > c.metadata.Image().Index || c.suspect != command.CheckpointID{} && id.Compare(c.suspect) >= 0
+}
+
+func isSubset(some, all []string) bool {
+	return !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
+}
+
+// checkSegments tells a lost checkpoint from a wrong store by each partition's newest remote segment.
+func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, error) {
+	newest, err := c.expected()
+	if err != nil || len(newest) == 0 {
+		return nil, err
+	}
+	if v.lost && v.generation != nil && v.generation.standingIn(v.record.Generations) == forgotten {
+		return stop(WrongStore, "%s, and nobody has written one since", v.generation.origin()), nil
+	}
+	missing, err := findMissing(ctx, c.bucket, newest)
+	if missing == "" || err != nil {
+		return nil, err
+	}
+	if _, err := c.current(ctx); err != nil {
+		return nil, err
+	}
+	if newest, err = c.expected(); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(newest, missing) { // retention or a rewrite has removed it
+		return nil, errChanged
+	}
+	if c.missing = missing; v.lost {
+		return stop(WrongStore, "it lacks the latest checkpoint, and the remote segment %s", missing), nil
+	}
+	return stop(WrongStore, "it lacks the remote segment %s", missing), nil
+}
+
+// expected returns the objects that the right store has.
+func (c *checker) expected() ([]string, error) {
+	keys, err := c.newestObjects()
+	if c.missing != "" {
+		keys = append([]string{c.missing}, keys...)
+	}
+	return keys, err
+}

@@ -1,0 +1,127 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// evidence is what a bucket says about the owner of a cluster's objects.
+type evidence struct {
+	claims
+	checkpoints []command.CheckpointID // oldest first
+	generations []listed               // oldest first
+	adoption    *generation            // the newest generation, if it is an adoption
+	generation  *generation            // the newest one that is no adoption; nil if there is none
+}
+
+// claims is what the claims on a cluster and its predecessors say.
+type claims struct {
+	takenOver *StopError   // nil unless a claim names another cluster
+	unclaimed []kafka.UUID // predecessors without the claim that their restore has written
+}
+
+func readClaims(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, predecessors []kafka.UUID) (
+	found claims, err error,
+) {
+	for _, id := range append([]kafka.UUID{cluster}, predecessors...) {
+		switch owner, err := checkpoint.Owner(ctx, bucket, id); {
+		case err != nil:
+			return found, err
+		case owner == cluster:
+		case owner == id:
+			found.unclaimed = append(found.unclaimed, id)
+		default:
+			return claims{takenOver: ownedBy(owner, id)}, nil
+		}
+	}
+	return found, nil
+}
+
+func ownedBy(owner, cluster kafka.UUID) *StopError {
+	return stop(TakenOver, "cluster %s owns the data of cluster %s in the bucket", owner.Hex(), cluster.Hex())
+}
+
+// gather reads the claims and makes two listings. It reads a generation only while that is new.
+func (c *checker) gather(ctx context.Context, predecessors []kafka.UUID) (*evidence, error) {
+	e := &evidence{}
+	var group errgroup.Group
+	group.Go(func() (err error) {
+		e.claims, err = readClaims(ctx, c.bucket, c.cluster, predecessors)
+		return err
+	})
+	group.Go(func() (err error) {
+		e.checkpoints, err = checkpoint.ListIDs(ctx, c.bucket, c.cluster)
+		return err
+	})
+	group.Go(func() (err error) {
+		if e.generations, err = listGenerations(ctx, c.bucket, c.cluster); err != nil {
+			return err
+		}
+		return c.readNewest(ctx, e)
+	})
+	if err := group.Wait(); err != nil && e.takenOver == nil {
+		return nil, fmt.Errorf("check who owns the bucket: %w", err)
+	}
+	return e, nil
+}
+
+// known is a generation that earlier checks have read.
+type known struct {
+	*generation
+	reads int
+}
+
+// readsBeforeTrust is two, because a store without conditional writes lets a clone overwrite a new generation.
+const readsBeforeTrust = 2
+
+func (c *checker) readNewest(ctx context.Context, e *evidence) error {
+	read := map[listed]known{}
+	for _, object := range slices.Backward(e.generations) {
+		found := c.read[object]
+		if found.reads < readsBeforeTrust {
+			g, err := readGeneration(ctx, c.bucket, object)
+			if err != nil {
+				return err
+			}
+			found = known{g, found.reads + 1}
+		}
+		read[object] = found
+		if found.Adoption == nil {
+			e.generation = found.generation
+			break
+		}
+		e.adoption = cmp.Or(e.adoption, found.generation)
+	}
+	c.read = read
+	return nil
+}
+
+// has reports whether the bucket has a checkpoint. It has the zero one, which stands for none.
+func (e *evidence) has(id command.CheckpointID) bool {
+	return id == command.CheckpointID{} || slices.Contains(e.checkpoints, id)
+}
+
+// newestOf returns the last checkpoint of a list, or zero.
+func newestOf(checkpoints []command.CheckpointID) command.CheckpointID {
+	if len(checkpoints) == 0 {
+		return command.CheckpointID{}
+	}
+	return checkpoints[len(checkpoints)-1]
+}
+
+func (e *evidence) checkpointKeys(cluster kafka.UUID) []string {
+	keys := make([]string, len(e.checkpoints))
+	for i, id := range e.checkpoints {
+		keys[i] = checkpoint.KeyOf(cluster, id)
+	}
+	return keys
+}

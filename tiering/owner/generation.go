@@ -1,0 +1,154 @@
+package owner
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// generation is the object <cluster id>/owner/<number>. It is JSON, for a person who looks into a bucket. It has
+// either a token or an adoption.
+type generation struct {
+	number uint64
+
+	Token     string    `json:"token,omitempty"` // in hexadecimal
+	Adoption  *adoption `json:"adoption,omitempty"`
+	Writer    string    `json:"writer"`
+	WrittenAt int64     `json:"written_at"` // Unix milliseconds
+}
+
+// adoption is an operator's decision that the bucket belongs to one copy of the metadata.
+type adoption struct {
+	// Checkpoint is the key of the newest checkpoint of that copy.
+	Checkpoint string `json:"checkpoint"`
+	// Found are the keys of the checkpoints in the bucket. The decision does not cover later ones.
+	Found []string `json:"found"`
+	// Ahead says that another copy had written to the bucket.
+	Ahead bool `json:"ahead"`
+}
+
+const (
+	numberDigits = 20
+	// maxGenerationBytes is many times what an adoption has.
+	maxGenerationBytes = 1 << 20
+	// keptObjects is how many generations stay in the bucket at least. Twice as many cause one deletion.
+	keptObjects = 4
+)
+
+func generationPrefix(cluster kafka.UUID) string { return cluster.Hex() + "/owner/" }
+
+func generationKey(cluster kafka.UUID, number uint64) string {
+	return fmt.Sprintf("%s%0*d", generationPrefix(cluster), numberDigits, number)
+}
+
+// listed is a generation in a listing.
+type listed struct {
+	number uint64
+	objectstore.ObjectInfo
+}
+
+// listGenerations returns the generations in the bucket, oldest first.
+func listGenerations(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (all []listed, err error) {
+	prefix := generationPrefix(cluster)
+	err = bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
+		name := strings.TrimPrefix(object.Key, prefix)
+		if number, err := strconv.ParseUint(name, 10, 64); err == nil && len(name) == numberDigits {
+			all = append(all, listed{number, object})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the generations of cluster %s: %w", cluster.Hex(), err)
+	}
+	return all, nil
+}
+
+// readGeneration returns a corrupt object without a token and without an adoption.
+func readGeneration(ctx context.Context, bucket objectstore.Bucket, object listed) (*generation, error) {
+	data := make([]byte, min(object.Size, maxGenerationBytes))
+	switch _, err := bucket.Get(ctx, object.Key, 0, data); {
+	case errors.Is(err, objectstore.ErrNotFound):
+		return nil, errChanged
+	case err != nil:
+		return nil, fmt.Errorf("read generation %d: %w", object.number, err)
+	}
+	read := &generation{number: object.number}
+	if json.Unmarshal(data, read) != nil {
+		read = &generation{number: object.number}
+	}
+	return read, nil
+}
+
+// create stores the generation unless its number is taken.
+func (g *generation) create(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+	data, err := json.Marshal(g)
+	if err != nil {
+		return false, err
+	}
+	created, err := bucket.PutIfAbsent(ctx, generationKey(cluster, g.number), append(data, '\n'))
+	if err != nil {
+		return false, fmt.Errorf("write generation %d: %w", g.number, err)
+	}
+	return created, nil
+}
+
+// origin says who has written the generation.
+func (g *generation) origin() string {
+	if g.Writer == "" {
+		return fmt.Sprintf("generation %d has an unknown writer", g.number)
+	}
+	return fmt.Sprintf("%s wrote generation %d at %s", g.Writer, g.number,
+		time.UnixMilli(g.WrittenAt).UTC().Format(time.RFC3339))
+}
+
+// token returns zero if the generation has no valid one.
+func (g *generation) token() kafka.UUID {
+	token, err := checkpoint.ParseClusterID(g.Token)
+	if err != nil {
+		return kafka.UUID{}
+	}
+	return token
+}
+
+// standing is how a generation in the bucket relates to those in the metadata.
+type standing int
+
+const (
+	ours standing = iota
+	foreign
+	forgotten // it is older than all that the metadata remembers
+)
+
+// standingIn takes a corrupt object for the cluster's own if the metadata has its number.
+func (g *generation) standingIn(known []command.Generation) standing {
+	for _, own := range known {
+		if own.Number == g.number && (own.Token == g.token() || g.token().IsZero()) {
+			return ours
+		}
+	}
+	if len(known) == command.KeptGenerations && g.number < known[0].Number {
+		return forgotten
+	}
+	return foreign
+}
+
+// nextNumber returns a number above all in the metadata and in the bucket.
+func nextNumber(known []command.Generation, objects []listed) uint64 {
+	var number uint64
+	if len(known) > 0 {
+		number = known[len(known)-1].Number
+	}
+	if len(objects) > 0 {
+		number = max(number, objects[len(objects)-1].number)
+	}
+	return number + 1
+}

@@ -1,0 +1,265 @@
+package owner
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Quorum is the metadata log of a running node; metastore.Store is one.
+type Quorum interface {
+	// WaitReady returns once the node has applied every command that was acknowledged before the call.
+	WaitReady(ctx context.Context) error
+	Propose(ctx context.Context, cmd command.Command) (any, error)
+}
+
+// Notes are the node's own state, which survives a restart.
+type Notes interface {
+	Get(key []byte) ([]byte, error)
+	Set(key, value []byte) error
+}
+
+// Options are the dependencies of a Guard. All are required.
+type Options struct {
+	Logger *slog.Logger
+	// Writer names this node in the bucket, so that a clone can say who has won.
+	Writer    string
+	Bucket    objectstore.Bucket
+	Metadata  Metadata
+	Quorum    Quorum
+	Notes     Notes
+	SyncNotes func() error
+	// Shared reports whether the other nodes can see the bucket.
+	Shared func(*image.Image) bool
+	// Moved says that the store has another URL than the one that passed the check last.
+	Moved bool
+	// Replaced reports whether an operator has declared the objects of a directory store lost.
+	Replaced func() bool
+	// Passed is called when the bucket passes the check for the first time, or again after it has not.
+	Passed func() error
+	// Interval is the checkpoint interval. A result is valid that long, but at most maxValidity.
+	Interval time.Duration
+	Now      func() time.Time // the wall clock
+}
+
+// maxValidity bounds for how long a cluster that has lost the bucket can still start writes.
+const maxValidity = time.Minute
+
+// suspectKey is the note with checker.suspect. Without it, repeated starts would let an old log pass that checkpoint.
+var suspectKey = []byte("ahead")
+
+// Guard runs the ownership check of a node and keeps its result. It has no goroutine: the checkpoint writer checks once
+// an interval, and a write that finds the result outdated checks first.
+type Guard struct {
+	options Options
+	turn    chan struct{} // has an element while a check runs, and so guards checker
+	checker checker
+
+	mu      sync.Mutex // guards the fields below
+	started int        // the number of checks
+	last    result     // of the last check that was not cancelled
+	decided result     // of the last check that got its responses
+}
+
+type result struct {
+	number  int // Guard.started at its start
+	begun   time.Time
+	verdict *verdict // nil if err is not
+	err     error
+}
+
+// NewGuard returns a guard that has not checked anything yet.
+func NewGuard(options Options) (*Guard, error) {
+	g := &Guard{options: options, turn: make(chan struct{}, 1), checker: checker{
+		bucket: options.Bucket, cluster: options.Metadata.Image().ClusterID, metadata: options.Metadata,
+		catchUp: options.Quorum.WaitReady,
+	}}
+	noted, err := options.Notes.Get(suspectKey)
+	if err == nil && len(noted) > 0 {
+		err = json.Unmarshal(noted, &g.checker.suspect)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the result of the last ownership check: %w", err)
+	}
+	if options.Moved {
+		record, err := options.Metadata.BucketRecord()
+		if err != nil {
+			return nil, err
+		}
+		g.checker.unproved = newestOf(record.Checkpoints)
+	}
+	return g, nil
+}
+
+// Inspect implements checkpoint.Ownership.
+func (g *Guard) Inspect(ctx context.Context) (lost bool, err error) {
+	v, err := g.fresh(ctx)
+	if err != nil {
+		return false, err
+	}
+	return v.lost, nil
+}
+
+// Check asks the bucket whether the cluster may change it now. The error is a *StopError if it is not the owner.
+func (g *Guard) Check(ctx context.Context) error { return mayWrite(g.fresh(ctx)) }
+
+// Allow is Check, but accepts a result that is still valid.
+func (g *Guard) Allow(ctx context.Context) error {
+	g.mu.Lock()
+	decided, finished := g.decided, g.last.number
+	g.mu.Unlock()
+	if v := decided.verdict; v != nil && time.Since(decided.begun) < min(g.options.Interval, maxValidity) &&
+		!g.hasReplaced(v) {
+		return mayWrite(v, v.err())
+	}
+	return mayWrite(g.after(ctx, finished))
+}
+
+// hasReplaced reports whether the controller has written a checkpoint since a check found the last one lost.
+func (g *Guard) hasReplaced(v *verdict) bool {
+	if !v.lost {
+		return false
+	}
+	record, err := g.options.Metadata.BucketRecord()
+	return err != nil || newestOf(record.Checkpoints) != v.newest()
+}
+
+func mayWrite(v *verdict, err error) error {
+	if err == nil && v.lost {
+		return errNoCheckpoint
+	}
+	return err
+}
+
+func (v *verdict) err() error {
+	if v.stop == nil {
+		return nil
+	}
+	return v.stop
+}
+
+// Ping reads only the claims, which shows whether the store responds. It runs the whole check if they have changed.
+func (g *Guard) Ping(ctx context.Context) error {
+	record, err := g.options.Metadata.BucketRecord()
+	if err != nil {
+		return err
+	}
+	found, err := readClaims(ctx, g.options.Bucket, g.checker.cluster, record.Predecessors)
+	stopped := g.Stopped()
+	if err == nil && (found.takenOver != nil || len(found.unclaimed) > 0 || stopped != nil && stopped.Cause == TakenOver) {
+		_, err = g.fresh(ctx)
+	}
+	return err
+}
+
+// Stopped returns why the cluster does not own the bucket, or nil. An outage of the store does not change that.
+func (g *Guard) Stopped() *StopError {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.decided.verdict == nil {
+		return nil
+	}
+	return g.decided.verdict.stop
+}
+
+// fresh returns the verdict of a check that starts after the call.
+func (g *Guard) fresh(ctx context.Context) (*verdict, error) {
+	g.mu.Lock()
+	started := g.started
+	g.mu.Unlock()
+	return g.after(ctx, started)
+}
+
+// after returns the verdict of a check with a higher number. Callers that wait at the same time share one.
+func (g *Guard) after(ctx context.Context, number int) (*verdict, error) {
+	if !g.options.Shared(g.options.Metadata.Image()) {
+		return nil, ErrNotShared
+	}
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("check who owns the bucket: %w", ctx.Err())
+	}
+	g.mu.Lock()
+	r, before := g.last, g.decided.verdict
+	isDue := r.number <= number
+	if isDue {
+		g.started++
+		r = result{number: g.started, begun: time.Now()}
+	}
+	g.mu.Unlock()
+	if isDue {
+		r.verdict, r.err = g.run(ctx, before)
+		g.keep(ctx, r)
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return r.verdict, r.verdict.err()
+}
+
+func (g *Guard) keep(ctx context.Context, r result) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case r.err == nil:
+		g.last, g.decided = r, r
+	case ctx.Err() == nil:
+		g.last = r
+	}
+}
+
+// run checks the bucket, and records what has changed since the verdict before, which may be nil.
+func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
+	v, err := g.checker.check(ctx)
+	if err == nil && v.stop != nil && v.stop.Cause == WrongStore && g.options.Replaced() {
+		if err = g.checker.adopt(ctx, v, g.options.Writer, g.options.Now()); err == nil {
+			v, err = g.checker.check(ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.beyond != (command.CheckpointID{}) && g.checker.suspect == (command.CheckpointID{}) || v.stop == nil {
+		if err := g.suspect(v.beyond); err != nil {
+			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
+		}
+	}
+	switch {
+	case v.stop != nil:
+	case v.adopted && (before == nil || !before.adopted):
+		g.options.Logger.Warn("adopting the object store as an operator has requested; `firn tier verify` lists the " +
+			"remote segments that it lacks")
+	case v.lost && (before == nil || !before.lost):
+		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
+			"one; unless the store is new, check it with `firn tier verify`", "checkpoint", v.newest().ID.Hex())
+	case !v.lost && (before == nil || before.lost || before.stop != nil):
+		g.checker.unproved = command.CheckpointID{}
+		if err := g.options.Passed(); err != nil {
+			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
+		}
+	}
+	return v, nil
+}
+
+// suspect sets checker.suspect durably.
+func (g *Guard) suspect(id command.CheckpointID) error {
+	if g.checker.suspect == id {
+		return nil
+	}
+	g.checker.suspect = id
+	note, err := json.Marshal(id)
+	if err != nil {
+		return err
+	}
+	return errors.Join(g.options.Notes.Set(suspectKey, note), g.options.SyncNotes())
+}

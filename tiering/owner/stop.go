@@ -1,0 +1,65 @@
+package owner
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// Cause is why a cluster must not change a bucket.
+type Cause string
+
+// The causes. They appear in JSON output.
+const (
+	// WrongStore means that the bucket lacks what the cluster has written.
+	WrongStore Cause = "wrong_store"
+	// Ahead means that another copy of the cluster's metadata has written to the bucket.
+	Ahead Cause = "ahead"
+	// TakenOver means that another cluster owns the objects.
+	TakenOver Cause = "taken_over"
+)
+
+// StopError says that the cluster is not the current owner of the bucket.
+type StopError struct {
+	Cause Cause
+	// Evidence is what the check has found. It names no topic, because health shows it to any caller.
+	Evidence string
+}
+
+// Error names the cause and the command that helps.
+func (e *StopError) Error() string {
+	switch e.Cause {
+	case WrongStore:
+		return "the object store is not the one that this cluster has used, or is an incomplete copy of it (" +
+			e.Evidence + "): set firn.object.store to the right URL, or finish the copy with `firn tier copy`; if the " +
+			"objects are permanently lost, see `firn tier adopt --help`"
+	case Ahead:
+		return "the bucket is ahead of this node, which runs from an old disk snapshot or is a clone (" + e.Evidence +
+			"): start the node on its current disk or, if that is lost, run `firn restore` with empty directories; to " +
+			"give up the newer data instead, see `firn tier adopt --help`"
+	default:
+		return fmt.Sprintf("%v: %s; stop this cluster and use that one", checkpoint.ErrSuperseded, e.Evidence)
+	}
+}
+
+// Is makes it a checkpoint.ErrNotOwner, and after a takeover also a checkpoint.ErrSuperseded.
+func (e *StopError) Is(target error) bool {
+	return target == checkpoint.ErrNotOwner || e.Cause == TakenOver && target == checkpoint.ErrSuperseded
+}
+
+func stop(cause Cause, format string, args ...any) *StopError {
+	return &StopError{Cause: cause, Evidence: fmt.Sprintf(format, args...)}
+}
+
+// ErrNotShared says that a cluster of several nodes has no object store.
+var ErrNotShared = fmt.Errorf("the nodes do not share a bucket: see `firn cluster health`: %w", kafka.PolicyViolation)
+
+// errNoCheckpoint holds writes back until the controller has replaced a missing checkpoint. It lasts if this node and
+// the controller have different stores.
+var errNoCheckpoint = errors.New("waiting for the controller to write a checkpoint to this node's object store; if " +
+	"this continues, check that firn.object.store is the same on all nodes")
+
+// errChanged says that the cluster has changed the bucket during a check, which is then repeated.
+var errChanged = errors.New("the cluster changed the bucket during the ownership check")
