@@ -71,7 +71,7 @@ func restoreAtAnyTime(a *actor) {
 	})
 }
 
-// takeBackup returns nil unless a node serves that has the newest metadata.
+// takeBackup returns nil unless a node serves that has the newest metadata, and the bucket has its newest checkpoint.
 func (a *actor) takeBackup() *backup {
 	sleepAlone(time.Millisecond)
 	for _, n := range a.nodes() {
@@ -82,6 +82,9 @@ func (a *actor) takeBackup() *backup {
 		img := product.Inspect(process).Image()
 		if img.Controller != n.brokerID() || img.Index < a.newestIndex() {
 			continue
+		}
+		if a.faults.checkpointLost.Load() {
+			return nil
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
 		for _, p := range placedIn(img) {

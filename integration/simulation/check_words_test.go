@@ -32,6 +32,7 @@ func alarms() []alarm {
 		{"nodes have different metadata", nil},
 		{"topic settings are no longer valid", nil},
 		{"failed to read a checkpoint in the bucket", nil},
+		{"stopped uploading to tiered storage and deleting from it", nil},
 		{"remote segment is corrupt or missing", nil},
 		{"bucket verification found a problem", func(a *actor, _ *node, record slog.Record) bool {
 			return attribute(record, "finding") == "unknown" && a.observer.wasReset()

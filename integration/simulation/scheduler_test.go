@@ -15,7 +15,8 @@ type scheduler struct {
 	// permanence is the chance that a fault stays. In half of the seeds it is 0, because maintenance needs all nodes.
 	permanence float64
 	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
-	replicasMoved atomic.Bool
+	replicasMoved  atomic.Bool
+	checkpointLost atomic.Bool // the newest checkpoint was deleted, and has no successor yet
 	// tieredAgain has the names of the topics for which a quorum recovery has enabled tiered storage.
 	tieredAgain sync.Map
 	aftershocks atomic.Bool // they have been scheduled
