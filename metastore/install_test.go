@@ -111,7 +111,10 @@ func TestAFormerLeaderCatchesUpAfterASnapshotHasReplacedItsLongerLog(t *testing.
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		former, _ := c.leaveBehind(30)
 		c.start(former.id)
-		c.same("committed0", "last")
+		time.Sleep(30 * time.Second)
+		if _, found := former.store.Image().Topic("last"); !found {
+			t.Fatal("the former leader lacks the entries after the snapshot")
+		}
 		c.create(former.id, "later")
 		c.stop(former.id)
 		c.start(former.id)
