@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -202,6 +203,10 @@ func poll(ctx context.Context, client *cli.Session) (kgo.Fetches, error) {
 func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err error) {
 	idle = true
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
+		if errors.Is(fetched.Err, kerr.InvalidRecord) && err == nil { // the usual advice for this code is for producers
+			err = fmt.Errorf("consume %s partition %d: INVALID_RECORD: the next records were corrupt before their upload; "+
+				"`firn tier verify %[1]s` lists their offsets, and -o starts after them", fetched.Topic, fetched.Partition)
+		}
 		if fetched.Err != nil && !isContextError(fetched.Err) && err == nil {
 			err = fmt.Errorf("consume %s partition %d: %w", fetched.Topic, fetched.Partition, fetched.Err)
 		}
