@@ -57,6 +57,32 @@ type attemptOf struct {
 	key       string
 	bytes     int64 // that the request carries in either direction
 	untimed   bool  // several requests, each with its own deadline below
+	// patience is added to the timeouts of the attempt.
+	patience time.Duration
+}
+
+const (
+	// A proxy hides the progress of the bytes that it has buffered. So each time that an upload of more than
+	// patientBytes stalls, its patience doubles and grows by patienceStep. With the idle timeout, maxPatience stays below
+	// the default upload deadline.
+	patientBytes = 256 << 10
+	patienceStep = 15 * time.Second
+	maxPatience  = 225 * time.Second
+)
+
+type patienceKey struct{}
+
+// patienceOf returns the patience of the attempt that a context belongs to.
+func patienceOf(ctx context.Context) time.Duration {
+	patience, _ := ctx.Value(patienceKey{}).(time.Duration)
+	return patience
+}
+
+// noteFailure gives the next attempt more time if this one may have been too slow.
+func (a *attemptOf) noteFailure(failure *Error) {
+	if a.operation == OpPut && a.bytes > patientBytes && (failure.Status == "stalled" || failure.Status == "timeout") {
+		a.patience = min(2*a.patience+patienceStep, maxPatience)
+	}
 }
 
 // do runs attempt, which returns an *Error, until it succeeds or there is no use in trying again.
@@ -79,6 +105,7 @@ func (r *Retrier) do(ctx context.Context, what attemptOf, attempt func(ctx conte
 			}
 			return failure
 		}
+		what.noteFailure(failure)
 		wait := r.backoff(n)
 		r.logger.Warn("object store request failed, retrying", "operation", failure.Operation, "bucket", failure.Bucket,
 			"key", failure.Key, "status", failure.Status, "attempt", n, "wait", wait, "err", failure.Err)
@@ -95,8 +122,8 @@ func (r *Retrier) try(ctx context.Context, what attemptOf, attempt func(ctx cont
 	if what.untimed {
 		return attempt(ctx)
 	}
-	timeout := r.policy.AttemptTimeout + time.Duration(what.bytes/r.policy.MinBytesPerSecond)*time.Second
-	attemptCtx, cancel := watchdog.WithTimeout(ctx, timeout)
+	timeout := r.policy.AttemptTimeout + what.patience + time.Duration(what.bytes/r.policy.MinBytesPerSecond)*time.Second
+	attemptCtx, cancel := watchdog.WithTimeout(context.WithValue(ctx, patienceKey{}, what.patience), timeout)
 	defer cancel()
 	err := attempt(attemptCtx)
 	var failure *Error

@@ -23,6 +23,7 @@ type progress struct {
 }
 
 func watchProgress(ctx context.Context, idle time.Duration) (context.Context, *progress) {
+	idle += patienceOf(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
 	p := &progress{cancel: cancel}
 	p.timer = time.AfterFunc(idle, func() {

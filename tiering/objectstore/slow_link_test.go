@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
@@ -71,6 +72,35 @@ func TestWaitingAtTheLimiterIsNoStall(t *testing.T) {
 		ctx, cancel := watchdog.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := limiter.Acquire(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// buffering is a proxy that takes 256 KiB of an upload at once, and needs 100 seconds to pass them on.
+type buffering struct{ next http.RoundTripper }
+
+func (p buffering) RoundTrip(request *http.Request) (*http.Response, error) {
+	var body bytes.Buffer
+	for int64(body.Len()) < request.ContentLength {
+		if _, err := io.CopyN(&body, request.Body, 256<<10); err != nil {
+			return nil, err
+		}
+		if err := retry.Sleep(request.Context(), 100*time.Second); err != nil {
+			return nil, err
+		}
+	}
+	request.Body = io.NopCloser(&body)
+	return p.next.RoundTrip(request)
+}
+
+func TestAnUploadGetsMoreTimeWhenAProxyHidesItsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStandIn(t)
+		bucket, client, _ := s3Under(t, store, schemeS3, nil)
+		client.config.Transport, client.maxSinglePutBytes = buffering{store}, maxSinglePutBytes
+		client.sdk = newAWS(client.config, client.credentials)
+		if err := putString(t.Context(), bucket, "key", strings.Repeat("x", 1<<20)); err != nil {
 			t.Error(err)
 		}
 	})
