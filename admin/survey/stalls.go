@@ -37,7 +37,8 @@ func (w *Watch) stalls() map[stall]string {
 			continue
 		}
 		log, err := partition.Log()
-		if err == nil && partition.Linked() { // it takes no writes, and its transactions are the source's
+		// A linked or attached partition takes no writes, and its transactions are the source's.
+		if err == nil && (partition.Linked() || partition.Attached()) {
 			err = log.Err()
 		} else if err == nil {
 			err = log.CheckAppend()

@@ -20,6 +20,7 @@ func (w *world) chain(edit ...func(*image.Link)) *world {
 
 func TestAChainFollowsATruncationAPromotionAndItsUndo(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_truncated")
 		w.copyWords("a")
 		next := w.chain()
 		lose := w.checkpointSource()

@@ -81,6 +81,7 @@ func TestCheckReportsALinkThatCannotBeCreated(t *testing.T) {
 
 func TestCheckNamesTopicsThatExistHere(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_stopped", "link_topics_skipped")
 		w.source.fillForCheck("used", "empty", "a.b", "_schemas")
 		w.target.fillForCheck("used", "a_b", "_schemas")
 		w.target.Create("empty", 1)

@@ -51,6 +51,7 @@ func TestExistingTopicsAreLinkedIfComparingThemOutlastsAPoll(t *testing.T) {
 
 func TestAnExistingTopicWhoseSettingsAreHiddenGetsUnlimitedRetention(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_incomplete")
 		rewrite(w, func(_ *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse) {
 			for i := range response.Resources {
 				response.Resources[i].ErrorCode, response.Resources[i].Configs = kerr.TopicAuthorizationFailed.Code, nil
@@ -76,6 +77,7 @@ func TestAPausedTopicIsNotPromotedWithOutdatedSettings(t *testing.T) {
 
 func TestAPausedLinkIsNotPromotedWithoutATopicThatBothSidesHave(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_topics_skipped")
 		w.linkTwo()
 		w.pauseLink()
 		w.source.Create("c", 1)
@@ -157,6 +159,7 @@ func TestPromoteNowDoesNotCommitByTheMarkerOfALaterTransaction(t *testing.T) {
 
 func TestAProducerThatRecreatesAPromotedTopicAtTheSourceIsReported(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_source_written")
 		w.linkTwo()
 		w.promote()
 		w.source.DeleteTopic("a")

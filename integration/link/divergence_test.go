@@ -69,6 +69,7 @@ func TestUncleanElectionAtTheSourceTruncatesAllReplicas(t *testing.T) {
 	for _, ids := range []bool{true, false} {
 		t.Run(fmt.Sprint("topic ids=", ids), func(t *testing.T) {
 			runWith(t, layout{targetNodes: 3}, func(w *world) {
+				w.MayEndWith("link_truncated")
 				if !ids {
 					w.hideTopicIDs()
 				}
@@ -100,6 +101,7 @@ func TestUncleanElectionAtTheSourceStopsACopyThatMustStay(t *testing.T) {
 	for _, reason := range []string{"the link keeps them", "legal hold", "already in tiered storage"} {
 		t.Run(reason, func(t *testing.T) {
 			runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+				w.MayEndWith("link_stopped")
 				w.copyWords("a", func(l *image.Link) { l.Keep = reason == "the link keeps them" })
 				lose := w.checkpointSource()
 				w.source.Write("t", 0, "b")
@@ -131,6 +133,7 @@ func TestTopicRecreatedWithoutIDsIsNeitherAppendedNorTruncated(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			run(t, func(w *world) {
+				w.MayEndWith("link_stopped")
 				w.hideTopicIDs()
 				w.copyWords("a b")
 				w.target.Stop()
@@ -150,6 +153,7 @@ func TestTopicRecreatedWithoutIDsIsNeitherAppendedNorTruncated(t *testing.T) {
 
 func TestTopicRecreatedWithoutIDsIsComparedWithTheBucket(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=1000", "log.local.retention.ms=1"}}, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.hideTopicIDs()
 		w.copyWords("a b", keepHistory)
 		w.Eventually("uploads", w.target.uploadedEnd, 2)

@@ -15,6 +15,7 @@ func TestElectionsAtAnEmptySourceDoNotStopAnArchiveWithAGap(t *testing.T) {
 func electAtAnEmptySource(t *testing.T, onlyInBucket bool) {
 	tiered := []string{withBucket, "firn.tier.roll.ms=1000"}
 	runWith(t, layout{source: tiered, target: tiered}, func(w *world) {
+		w.MayEndWith("link_gaps")
 		w.source.Create("t", 1, "remote.storage.enable=true")
 		w.source.Write("t", 0, "a")
 		w.link(keepHistory)

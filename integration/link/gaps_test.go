@@ -13,6 +13,7 @@ import (
 // The first copy has a hole at the gap until its log start offset has followed. The archive must not step over it.
 func TestAGapEarlierInAChainCommitsNoAbortedRecordInAnArchive(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_gaps", "link_stopped")
 		w.copyWords("a")
 		archive := w.chain(keepHistory)
 		producer := w.source.begin("one", "t", "aborted")
@@ -55,6 +56,7 @@ func TestATransactionAfterAGapHoldsBackThePromotion(t *testing.T) {
 
 func TestAGapInATopicThatWasCreatedDuringAnOutageIsReported(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.MayEndWith("link_gaps")
 		w.link(keepHistory)
 		w.whileAway(func() {
 			w.source.Create("t", 1)

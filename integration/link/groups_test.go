@@ -117,6 +117,7 @@ func TestClassicKIP848AndStreamsGroupsContinueAtTheirLastCommit(t *testing.T) {
 
 func TestAGroupThatCommitsAtTheSourceWhileItIsReadHereIsNeverOverwritten(t *testing.T) {
 	runWith(t, layout{targetNodes: 3}, func(w *world) {
+		w.MayEndWith("link_groups_on_both")
 		w.source.Create("other", 1)
 		w.linkSixOrders()
 		commitAll := func(offset int64) {
@@ -150,6 +151,7 @@ func TestAGroupThatCommitsAtTheSourceWhileItIsReadHereIsNeverOverwritten(t *test
 
 func TestOffsetsPendingInATransactionAreAskedForAgain(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_groups_on_both")
 		w.source.Create("output", 1)
 		w.linkSixOrders(func(l *image.Link) { l.Topics = "orders" })
 		w.source.Commit("known", "orders", 0, 1)
@@ -317,6 +319,7 @@ func TestARestoreKeepsWhichGroupsFollowTheSource(t *testing.T) {
 
 func TestCommitsFromBeforeALinkOnlyMoveForward(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_groups_on_both")
 		w.target.Create("orders", 2)
 		w.target.Commit("behind", "orders", 0, 0)
 		w.target.Commit("ahead", "orders", 0, 5)
@@ -330,6 +333,7 @@ func TestCommitsFromBeforeALinkOnlyMoveForward(t *testing.T) {
 
 func TestOffsetsOfARecreatedSourceTopicAreNotCopied(t *testing.T) {
 	runWith(t, layout{target: []string{rareGroupPolls}}, func(w *world) {
+		w.MayEndWith("link_waiting")
 		w.linkSixOrders()
 		w.source.Commit("g", "orders", 0, 4)
 		w.Equal("before", w.target.groupOffset("g"), 4)

@@ -50,6 +50,7 @@ func runWith(t *testing.T, l layout, body func(w *world)) {
 		w.source = w.newCluster("source", max(l.sourceNodes, 1), objectstore.NewMemory(), l.source...).start()
 		w.target = w.newCluster("target", max(l.targetNodes, 1), objectstore.NewMemory(), l.target...).start()
 		body(w)
+		w.ExpectHealthy()
 	})
 }
 

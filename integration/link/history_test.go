@@ -52,6 +52,7 @@ func TestACopyOfHistoryForgetsItsOldProducers(t *testing.T) {
 
 func TestAnArchiveReportsThatItMayLackTombstones(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.MayEndWith("link_gaps")
 		w.createCompacted()
 		w.source.Write("t", 0, "a b")
 		w.link(keepHistory)

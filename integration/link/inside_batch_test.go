@@ -48,6 +48,7 @@ func (w *world) archiveAnEmptiedCopy() *world {
 // The first copy briefly starts at offset 1, so the archive compares its empty batch with the batch x y z.
 func TestAnArchiveSkipsNoRecordOfABatchThatOverlapsItsGap(t *testing.T) {
 	runWith(t, layout{targetNodes: 3, target: []string{withBucket}}, func(w *world) {
+		w.MayEndWith("link_gaps", "link_stopped")
 		archive := w.archiveAnEmptiedCopy()
 		time.Sleep(10 * time.Minute)
 		w.Must(w.resumeLink(link.Change{}))

@@ -20,6 +20,7 @@ func TestGapInAPartitionThatWasEmptyIsReported(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
 			run(t, func(w *world) {
+				w.MayEndWith("link_gaps")
 				w.copyWords("")
 				w.awaitStates("t=following")
 				w.whileAway(func() {
@@ -37,6 +38,7 @@ func TestGapInAPartitionThatWasEmptyIsReported(t *testing.T) {
 
 func TestArchiveStopsIfCompactionMayHaveRemovedAMarker(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.createCompacted()
 		producer := w.source.begin("one", "t", "aborted")
 		w.link(keepHistory)
@@ -62,6 +64,7 @@ func TestArchiveStopsIfCompactionMayHaveRemovedAMarker(t *testing.T) {
 
 func TestArchiveContinuesIfTheMarkerPrecedesTheCompactedRecords(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+		w.MayEndWith("link_gaps")
 		w.createCompacted()
 		producer := w.source.begin("one", "t", "a")
 		w.link(keepHistory)
@@ -124,6 +127,7 @@ func TestBatchesInFlightAtThePromotionKeepTheirOrder(t *testing.T) {
 
 func TestEpochOfDiscardedRecordsEndsWhereTheyBegan(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_truncated")
 		w.copyWords("a")
 		w.promote()
 		w.target.Write("t", 0, "b c")

@@ -39,6 +39,7 @@ func TestAnOverlappingFirstBatchStopsACopyWithAnEmptyLocalLog(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			runWith(t, layout{target: []string{withBucket}}, func(w *world) {
+				w.MayEndWith("link_stopped")
 				w.overlapUploadedRecords(test.keep, test.kept, test.lost)
 				status := w.status()
 				if topic := status.Topics[0]; topic.Stop != image.StopDiverged {

@@ -233,6 +233,7 @@ func TestARunningProducerAtTheSourcePreventsThePromotion(t *testing.T) {
 
 func TestAProducerForgottenAtTheSourceIsReported(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_source_written", "link_topics_skipped")
 		w.linkTwo()
 		w.promote()
 		w.target.NewEpoch()

@@ -28,6 +28,7 @@ func TestANewReplicaOfATieredCopyNoticesThatTheSourceHasDiverged(t *testing.T) {
 		withBucket, "firn.tier.roll.ms=1000", "log.local.retention.ms=1", "default.replication.factor=1",
 	}}
 	runWith(t, l, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.source.Create("t", 1)
 		w.source.NewEpoch()
 		producer := w.source.begin("one", "t", "aborted")

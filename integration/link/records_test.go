@@ -165,6 +165,7 @@ func TestCompactedTopicThatMayLackTombstonesIsCopiedAgain(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		t.Run(fmt.Sprint("hold=", held), func(t *testing.T) {
 			run(t, func(w *world) {
+				w.MayEndWith("link_stopped")
 				w.createCompacted()
 				w.source.Write("t", 0, "a b")
 				w.link()
@@ -228,6 +229,7 @@ func TestLogStartFollowsTheSourceAndGapsAreNamed(t *testing.T) {
 
 func TestKeepRetainsWhatTheSourceDeletes(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=1000"}}, func(w *world) {
+		w.MayEndWith("link_gaps", "link_stopped")
 		w.source.Create("t", 1)
 		w.source.Write("t", 0, "a b c")
 		w.Must(w.source.deleteBelow(1))

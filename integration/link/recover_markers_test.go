@@ -62,6 +62,7 @@ func TestACopyWithAnAbortMarkerThatNoCheckpointHasIsStopped(t *testing.T) {
 		for _, elections := range []int{0, 6} {
 			t.Run(fmt.Sprintf("knows=%t,elections=%d", knows, elections), func(t *testing.T) {
 				withThreeNodes(t, func(w *world) {
+					w.MayEndWith("link_stopped")
 					w.missAbortMarker(knows, elections)
 					w.Equal("stop", w.status().Topics[0].Stop, image.StopDiverged)
 				})
@@ -73,6 +74,7 @@ func TestACopyWithAnAbortMarkerThatNoCheckpointHasIsStopped(t *testing.T) {
 // One of the elections brings the source to the leader epoch of the abort marker.
 func TestACopyWithAnAbortMarkerStaysStoppedAfterElectionsAtTheSource(t *testing.T) {
 	withThreeNodes(t, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.missAbortMarker(true, 0)
 		w.Equal("state before the elections", w.status().Topics[0].State, "stopped")
 		for election := range 4 {

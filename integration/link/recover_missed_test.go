@@ -24,6 +24,7 @@ func withThreeNodes(t *testing.T, body func(w *world)) {
 // The last upload aborts a transaction that the source then commits.
 func TestMissedDeletionStopsACopyWithAnAbortMarker(t *testing.T) {
 	withThreeNodes(t, func(w *world) {
+		w.MayEndWith("link_stopped")
 		producer := w.source.begin("t", "a", "y")
 		w.awaitCopied("a")
 		w.target.Stop()
@@ -65,6 +66,7 @@ func TestMissedPromotionAndLinkDeletionLeaveTheTopicOpen(t *testing.T) {
 	for _, deleted := range []bool{false, true} {
 		t.Run(fmt.Sprint("deleted=", deleted), func(t *testing.T) {
 			withThreeNodes(t, func(w *world) {
+				w.MayEndWith("link_topics_skipped")
 				w.target.Stop()
 				time.Sleep(10 * time.Second)
 				w.promote()

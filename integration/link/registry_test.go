@@ -26,6 +26,7 @@ func TestTheRegistryForgetsASchemaThatTheSourceHasLost(t *testing.T) {
 	runWith(t, layout{
 		source: []string{"firn.registry.listener=source1:8081"}, target: []string{"firn.registry.listener=target1:8081"},
 	}, func(w *world) {
+		w.MayEndWith("link_truncated")
 		register := func(kind string) {
 			w.source.askRegistry(http.MethodPost, "/subjects/"+kind+"/versions", `{"schema":"\"`+kind+`\""}`)
 		}

@@ -15,6 +15,7 @@ import (
 // A remote segment lists the aborted transactions of its records, also those whose markers are in later segments.
 func TestTheAbortOfAnUploadedTransactionIsNotDiscarded(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "log.local.retention.ms=1"}}, func(w *world) {
+		w.MayEndWith("link_source_written")
 		w.copyWords("a", keepHistory)
 		producer := w.source.begin("one", "t", "b")
 		w.awaitCopied("t")
@@ -34,6 +35,7 @@ func TestTheAbortOfAnUploadedTransactionIsNotDiscarded(t *testing.T) {
 
 func TestATransactionThatEndsDuringAFailedResumeKeepsItsOutcome(t *testing.T) {
 	runWith(t, layout{targetNodes: 3, target: []string{"transaction.state.log.min.isr=1"}}, func(w *world) {
+		w.MayEndWith("partitions_below_min_isr")
 		w.linkTwo()
 		w.promote()
 		w.Must(w.target.Alter("b", "min.insync.replicas", "3"))
@@ -57,6 +59,7 @@ func TestATransactionThatEndsDuringAFailedResumeKeepsItsOutcome(t *testing.T) {
 
 func TestDiscardedRecordsAreNotUploadedWhileTheSourceIsSlow(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=10000"}}, func(w *world) {
+		w.MayEndWith("link_truncated")
 		w.copyWords("a", keepHistory)
 		w.promote()
 		w.target.Write("t", 0, "own")
@@ -74,6 +77,7 @@ func TestDiscardedRecordsAreNotUploadedWhileTheSourceIsSlow(t *testing.T) {
 // The segment with the record to discard also has a copied one, which only the archive may still have.
 func TestAPauseBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=60000"}}, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.copyWords("a", keepHistory)
 		w.promote()
 		w.target.Write("t", 0, "own")
@@ -94,6 +98,7 @@ func TestAPauseBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
 // The link stays in the state copying when one of its partitions stops.
 func TestAPartitionThatStopsBeforeTheDiscardDoesNotHoldUploads(t *testing.T) {
 	runWith(t, layout{target: []string{withBucket, "firn.tier.roll.ms=60000"}}, func(w *world) {
+		w.MayEndWith("link_stopped")
 		w.copyWords("a", keepHistory)
 		w.promote()
 		w.target.Write("t", 0, "own")

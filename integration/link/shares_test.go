@@ -13,6 +13,7 @@ func TestAShareGroupSkipsNothingAfterATruncationOfTheCopy(t *testing.T) {
 	for _, promoted := range []bool{false, true} {
 		t.Run(fmt.Sprint("promoted=", promoted), func(t *testing.T) {
 			run(t, func(w *world) {
+				w.MayEndWith("link_truncated")
 				w.linkSixOrders()
 				w.source.setShareStart("workers", 4)
 				lose := w.checkpointSource()
@@ -36,6 +37,7 @@ func TestAShareGroupSkipsNothingAfterATruncationOfTheCopy(t *testing.T) {
 
 func TestAShareGroupSkipsNothingAfterAPromotionIsDiscarded(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_truncated")
 		w.linkSixOrders()
 		w.source.setShareStart("workers", 5)
 		w.promote()

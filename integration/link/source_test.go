@@ -163,6 +163,7 @@ func TestDecisionsAreReadFromTheSourcesLogAndCoordinator(t *testing.T) {
 func TestQuotasAndACLsAreAddedOnRequestAndNeverRemoved(t *testing.T) {
 	secured := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
 	runWith(t, layout{source: secured, target: secured}, func(w *world) {
+		w.MayEndWith("link_incomplete")
 		reading := func(topic string) *kadm.ACLBuilder {
 			return kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)
 		}

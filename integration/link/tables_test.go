@@ -63,6 +63,7 @@ func TestTableOfAGrowingCopyContinuesThroughThePromotion(t *testing.T) {
 
 func TestTableNoticesATruncationAtTheSource(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_truncated")
 		w.copyWords("a")
 		lose := w.checkpointSource()
 		w.source.Write("t", 0, "b c")

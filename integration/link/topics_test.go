@@ -94,6 +94,7 @@ func TestOnlyTheBrokersInternalTopicsAreLeftOut(t *testing.T) {
 
 func TestRingsAndLinksToOneselfAreRejectedAndChainsAreOptional(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_topics_skipped")
 		w.linkTwo()
 		next := image.Link{Name: "next", Bootstrap: w.target.Seeds}
 		_, err := w.target.links().Create(w.Ctx(), next)
@@ -116,6 +117,7 @@ func TestRingsAndLinksToOneselfAreRejectedAndChainsAreOptional(t *testing.T) {
 
 func TestATopicThatExistsHereIsLinkedOnlyIfEmptyOrAPrefix(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_topics_skipped")
 		for _, topic := range []string{"empty", "used"} {
 			w.source.Create(topic, 2)
 			w.source.Write(topic, 0, "x y")

@@ -50,6 +50,7 @@ func TestWritesAreRejectedAtOnceWithTheSourcesName(t *testing.T) {
 
 func TestBrokersShareThePartitionsAndElectionsEndNoEpoch(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("brokers_isolated", "brokers_silent", "quorum_without_leader")
 		w.source.create("orders", 6)
 		w.upload("a b")
 		w.source.NewEpoch()

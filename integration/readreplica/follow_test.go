@@ -192,6 +192,7 @@ func TestANameInUseIsReportedAndNotTaken(t *testing.T) {
 
 func TestANewerFormatLeavesTheReplicaServing(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("attachment_upgrade_needed")
 		w.orders("a")
 		r, cluster := w.replica(), w.source.Image().ClusterID
 		root := checkpoint.Root{ClusterID: cluster, Index: 1 << 40}
@@ -239,6 +240,7 @@ func TestAConsumerDoesNotRecreateATopicThatTheSourceHasDeleted(t *testing.T) {
 
 func TestANameConflictCostsNoRequests(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("attachment_topics_skipped")
 		w.source.create("taken", 1)
 		w.orders("a")
 		w.source.Bucket.SetRules(refuse("/meta/"))

@@ -45,6 +45,7 @@ func run(t *testing.T, body func(w *world)) {
 		})
 		w.source = w.newSource("source", w.bucket).start()
 		body(w)
+		w.ExpectHealthy()
 	})
 }
 

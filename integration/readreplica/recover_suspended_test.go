@@ -9,6 +9,7 @@ import (
 // The survivor stops while the source has deleted the topic. The source then brings it back.
 func TestMissedRestoreOfATopicThatTheSourceHadDeletedIsRecovered(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("attachment_failing")
 		voter, survivor := w.attachOrders("")
 		w.source.DeleteTopic("orders")
 		settle()

@@ -35,6 +35,7 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 	for _, name := range []string{"a_b", "a.b"} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(w *world) {
+				w.MayEndWith("attachment_topics_skipped")
 				w.source.create("a_b", 1)
 				w.source.Write("a_b", 0, "attached")
 				w.orders("a")
@@ -79,6 +80,7 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 // The restored topic has the name and the id of the attached one.
 func TestMissedDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("attachment_failing")
 		w.orders("a")
 		member := func(id string) *host {
 			h := w.newSource("r"+id, w.bucket)

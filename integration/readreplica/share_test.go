@@ -200,6 +200,7 @@ func TestAShareGroupStartsAgainAfterADetachBetweenTwoHeartbeats(t *testing.T) {
 
 func TestAnAttachedDeadLetterTopicDoesNotBlockAShareGroup(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("dead_letters_dropped")
 		w.source.create("dlq.source", 1, "errors.deadletterqueue.group.enable=true")
 		w.orders("a b")
 		r := w.replica()

@@ -18,6 +18,8 @@ type World struct {
 	*testing.T
 	Network *network.Memory
 	Hosts   []*Host
+
+	provoked []string // names of health checks
 }
 
 // NewWorld must be called in a bubble. The nodes stop when the test ends.
