@@ -18,8 +18,6 @@ import (
 	"github.com/firnlog/firn/integration/launch"
 )
 
-const guestPassword = "test-password"
-
 // addGuestListeners enables the authorizer, and returns each node's address for the user guest. Everyone else is
 // anonymous, and a super user.
 func (f *fleet) addGuestListeners() (addresses []string) {

@@ -1,7 +1,7 @@
 // Package upgrade tests that firn opens the data of its releases: data directories with their buckets, after a clean
 // shutdown and after kill -9, for one node and for a cluster. testdata has an archive of each, named after the
-// release's commit. With the build tag release, `make upgrades` alternates released binaries with this tree's under
-// load.
+// release's commit. Those in testdata/features have every feature in use. With the build tag release, `make upgrades`
+// alternates released binaries with this tree's under load.
 //
 // `make released-data RELEASE=COMMIT` builds that commit and writes its archives. They are never rewritten.
 package upgrade

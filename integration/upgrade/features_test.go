@@ -21,25 +21,8 @@ import (
 	"github.com/firnlog/firn/integration/launch"
 )
 
-// newestLevel is the highest feature level of this tree.
-const newestLevel = 9
-
-// Each old topic has one partition with oldSegments segments, too few for a merge. The last one stays local.
-const oldSegments, oldSegmentRecords = 6, 10
-
 // oldTopics are written by the last release. Each feature has its own.
 var oldTopics = []string{"old-hidden", "old-deleted", "old-packed", "old-people", "old-jobs", "old-shared"}
-
-// oldKey is the key of a record in an old topic. Every segment has each key once.
-func oldKey(offset int) string { return fmt.Sprint("person-", offset%oldSegmentRecords) }
-
-// oldValues are the values of an old topic, by offset. They compress well.
-func oldValues(topic string) (values []string) {
-	for offset := range oldSegments * oldSegmentRecords {
-		values = append(values, fmt.Sprintf("%s %d of %s%s", topic, offset, oldKey(offset), strings.Repeat(".", 1000)))
-	}
-	return values
-}
 
 // upgraded is a cluster at the newest level, with data of the last release.
 type upgraded struct {
@@ -109,13 +92,6 @@ func TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
 		l.goesOn()
 	}
 	l.end()
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // expectNewestLevel fails when a level is added, so that its feature gets a check here.
@@ -195,25 +171,6 @@ func (u *upgraded) expectOldObjects(topic string) {
 	if entries, old := u.remoteSegments(topic); old < oldSegments-1 {
 		u.t.Fatalf("%s has only %d objects of the last release: %+v", topic, old, entries)
 	}
-}
-
-// expectValues is expect for long values.
-func (u *user) expectValues(topic string, want []string) {
-	u.t.Helper()
-	if got := u.read(topic, len(want)); !slices.Equal(got, want) {
-		u.t.Fatalf("%s has\n%.30q, not\n%.30q", topic, got, want)
-	}
-}
-
-// awaitOffsets waits until the only partition of a topic starts at an offset, and has reached an end offset.
-func (u *user) awaitOffsets(topic string, start, end int64) {
-	u.t.Helper()
-	u.await(fmt.Sprintf("%s has the offsets %d to %d", topic, start, end), func(ctx context.Context) bool {
-		starts, _ := u.admin.ListStartOffsets(ctx, topic)
-		ends, _ := u.admin.ListEndOffsets(ctx, topic)
-		first, found := starts.Lookup(topic, 0)
-		return found && first.Err == nil && first.Offset == start && ends[topic][0].Offset >= end
-	})
 }
 
 // startNode starts a single node beside the cluster, and returns a user of it.

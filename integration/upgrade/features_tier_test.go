@@ -18,8 +18,6 @@ import (
 	"github.com/firnlog/firn/integration/lake"
 )
 
-const oldRecords = oldSegments * oldSegmentRecords
-
 func (u *upgraded) checkUndoOfRecords() {
 	const topic, kept = "old-hidden", 35
 	deleted, err := u.admin.DeleteRecords(u.t.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: kept}}})

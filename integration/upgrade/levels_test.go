@@ -8,22 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 )
-
-func (u *user) awaitLevel(want int16) {
-	u.t.Helper()
-	u.await("the cluster is at its feature level", func(ctx context.Context) bool {
-		request := kmsg.NewPtrApiVersionsRequest()
-		request.ClientSoftwareName, request.ClientSoftwareVersion = "test", "1"
-		response, err := request.RequestWith(ctx, u.client)
-		return err == nil && slices.ContainsFunc(response.FinalizedFeatures,
-			func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-				return f.Name == levelFeature && f.MaxVersionLevel == want
-			})
-	})
-}
 
 // This release founds a cluster together with a node of the release before. The founder goes back, too. Once the level
 // is raised, the release before does not start any more, and leaves the data as it is.

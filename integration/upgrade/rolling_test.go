@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/integration/launch"
@@ -147,41 +146,6 @@ func (f *fleet) moveBetweenDirectories(l *load, id int) {
 		}
 		l.await(topic+" is in "+to, func(context.Context) bool { return has(to) && !has(from) })
 	}
-}
-
-// alter changes a setting of all brokers.
-func (u *user) alter(name, value string) {
-	u.t.Helper()
-	answers, err := u.admin.AlterBrokerConfigs(u.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}})
-	if err != nil || answers[0].Err != nil {
-		u.t.Fatalf("set %s: %v, %v", name, answers, err)
-	}
-}
-
-// describe asks for topics, all if none is named, past the client's cache.
-func (u *user) describe(ctx context.Context, topics ...string) *kmsg.MetadataResponse {
-	request := kmsg.NewPtrMetadataRequest()
-	for _, topic := range topics {
-		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-	}
-	answer, err := request.RequestWith(ctx, u.client)
-	if err != nil {
-		return &kmsg.MetadataResponse{ControllerID: -1}
-	}
-	return answer
-}
-
-// awaitReplicas waits until all replicas are in sync.
-func (u *user) awaitReplicas() {
-	u.t.Helper()
-	u.await("all replicas are in sync", func(ctx context.Context) bool {
-		topics := u.describe(ctx).Topics
-		return len(topics) > 0 && !slices.ContainsFunc(topics, func(topic kmsg.MetadataResponseTopic) bool {
-			return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-				return p.Leader < 0 || len(p.ISR) < len(p.Replicas)
-			})
-		})
-	})
 }
 
 // move gives the first partition of each topic of a load other replicas, and waits until it has them.

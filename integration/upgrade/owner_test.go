@@ -1,0 +1,193 @@
+//go:build release
+
+package upgrade
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+var latestBinary = flag.String("latest-release", "", "the firn of the latest release")
+
+// rolling is a cluster under load whose nodes change between the latest release and this tree.
+type rolling struct {
+	*load
+	fleet    *fleet
+	binaries map[int]string // by node
+	http     []string
+}
+
+// The check that the bucket is the cluster's own must pass on what controllers of either release have written.
+func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
+	r := startRolling(t)
+	older, newer := *latestBinary, r.fleet.today
+	stopWatching := r.watchHealth()
+	defer stopWatching()
+
+	r.replaceAllButController(newer)
+	r.handOverTo(newer)
+	r.replaceAllButController(older)
+	r.handOverTo(older)
+	r.replaceAllButController(newer)
+	for id, binary := range r.binaries {
+		if binary == older {
+			r.replace(id, newer)
+		}
+	}
+	r.awaitLevel(command.Level8)
+	r.expectHealthy()
+
+	r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
+	r.awaitLevel(newestLevel)
+	r.expectProgress()
+	r.replace(r.controller(), newer)
+	controller := r.controller()
+	r.fleet.nodes[controller-1].Kill()
+	r.fleet.start(newer, controller)
+	r.expectProgress()
+	r.end()
+	r.expectHealthy()
+}
+
+func startRolling(t *testing.T) *rolling {
+	r := &rolling{fleet: newFleet(t), binaries: map[int]string{}}
+	f := r.fleet
+	ports, err := launch.FreePorts(t.Context(), len(f.nodes))
+	must(t, err)
+	for i, port := range ports {
+		r.http, r.binaries[i+1] = append(r.http, fmt.Sprint("127.0.0.1:", port)), *latestBinary
+		f.settings[i] = append(f.settings[i], "firn.http.listener="+r.http[i], "firn.tier.checkpoint.interval.ms=1000",
+			"firn.tier.gc.grace.ms=5000")
+	}
+	f.start(*latestBinary, 1, 2, 3)
+	r.load = startLoad(t, 3, f.address(1), f.address(2), f.address(3))
+	r.awaitVoters(len(f.nodes))
+	r.awaitLevel(command.Level8)
+	r.expectProgress()
+	return r
+}
+
+// watchHealth polls every node until stop is called. None may ever doubt the bucket.
+func (r *rolling) watchHealth() (stop func()) {
+	ctx, cancel := context.WithCancel(r.t.Context())
+	var watchers sync.WaitGroup
+	for i, address := range r.http {
+		watchers.Go(func() {
+			pace, responses := time.NewTicker(500*time.Millisecond), 0
+			defer pace.Stop()
+			for ; ctx.Err() == nil; <-pace.C {
+				var health view.Health
+				if httpapi.Get(ctx, address, view.PathHealth, &health) == nil { // it fails while the node restarts
+					responses++
+				}
+				if at := slices.IndexFunc(health.Findings, doubtsBucket); at >= 0 {
+					r.t.Errorf("node %d reports %+v", i+1, health.Findings[at])
+					return
+				}
+			}
+			if responses == 0 {
+				r.t.Errorf("node %d has never reported its health", i+1)
+			}
+		})
+	}
+	return func() { cancel(); watchers.Wait() }
+}
+
+func (r *rolling) expectHealthy() {
+	r.t.Helper()
+	for id := range r.binaries {
+		r.fleet.expectHealth(r.user, id, "")
+	}
+}
+
+// controller returns the id of the active controller.
+func (r *rolling) controller() (id int) {
+	r.t.Helper()
+	request := kmsg.NewPtrDescribeQuorumRequest()
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
+	}}
+	r.await("the quorum has a leader", func(ctx context.Context) bool {
+		if response, err := request.RequestWith(ctx, r.client); err == nil && len(response.Topics) == 1 {
+			id = int(response.Topics[0].Partitions[0].LeaderID)
+		}
+		return id > 0
+	})
+	return id
+}
+
+func (r *rolling) replace(id int, binary string) {
+	r.t.Helper()
+	r.t.Logf("node %d gets %s; the controller is node %d", id, binary, r.controller())
+	r.fleet.stop(id)
+	r.fleet.start(binary, id)
+	r.binaries[id] = binary
+	r.expectProgress()
+}
+
+func (r *rolling) replaceAllButController(binary string) {
+	r.t.Helper()
+	controller := r.controller()
+	for id := range r.binaries {
+		if id != controller {
+			r.replace(id, binary)
+		}
+	}
+}
+
+// handOverTo restarts the controller until one of a release is elected.
+func (r *rolling) handOverTo(binary string) {
+	r.t.Helper()
+	r.await("the controller runs "+binary, func(context.Context) bool {
+		id := r.controller()
+		if r.binaries[id] == binary {
+			return true
+		}
+		r.replace(id, r.binaries[id])
+		return r.binaries[r.controller()] == binary
+	})
+}
+
+// expectProgress waits until records are acknowledged, the leader of every tiered partition has uploaded them, and the
+// controller has written a checkpoint.
+func (r *rolling) expectProgress() {
+	r.t.Helper()
+	r.awaitReplicas()
+	rounds, _ := r.progress()
+	before := r.newestCheckpoint()
+	r.goesOn()
+	r.await("every partition is uploaded", func(ctx context.Context) bool {
+		var status view.TierStatus
+		uploaded := 0
+		if httpapi.Get(ctx, r.http[0], view.PathTier, &status) != nil {
+			return false
+		}
+		for _, p := range status.Partitions {
+			if p.Topic == tieredTopic && p.End > rounds {
+				uploaded++
+			}
+		}
+		return uploaded == loadPartitions
+	})
+	r.await("a checkpoint is written", func(context.Context) bool { return r.newestCheckpoint() > before })
+}
+
+// newestCheckpoint returns a path that sorts after those of all earlier checkpoints.
+func (r *rolling) newestCheckpoint() string {
+	paths, err := filepath.Glob(filepath.Join(r.fleet.bucket(), "*", "meta", "ckpt", "*.ckpt"))
+	must(r.t, err)
+	return slices.Max(append(paths, ""))
+}
