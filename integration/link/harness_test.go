@@ -3,6 +3,7 @@ package link
 import (
 	"fmt"
 	"hash/crc32"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -181,4 +183,28 @@ func (c *cluster) begin(transactionalID, topic, words string, options ...kgo.Opt
 	client := c.Client(append(options, kgo.TransactionalID(transactionalID), kgo.TransactionTimeout(10*time.Minute))...)
 	c.Must(client.BeginTransaction(), c.Send(client, topic, 0, words))
 	return client
+}
+
+// checkpointSource returns a function that makes the source lose what was written since, as an unclean election does.
+// Its bucket loses the newer objects too, or the node would not start from the older disks.
+func (w *world) checkpointSource() (lose func()) {
+	keys := func() (all []string) {
+		w.Must(w.source.bucket.List(w.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
+			all = append(all, object.Key)
+			return nil
+		}))
+		return all
+	}
+	older := keys()
+	disks := w.source.Disks.Clone(machine.LoseNothing, rand.New(rand.NewPCG(1, 2)))
+	return func() {
+		w.source.Crash(machine.LoseNothing)
+		for _, key := range keys() {
+			if !slices.Contains(older, key) {
+				w.Must(w.source.bucket.Delete(w.Ctx(), key))
+			}
+		}
+		w.source.Disks = disks
+		w.source.Start()
+	}
 }

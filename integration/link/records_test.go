@@ -2,7 +2,6 @@ package link
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -484,14 +483,4 @@ func TestQuotaOfTheSourceIsObeyedAndShown(t *testing.T) {
 		w.source.Write("t", 0, "b")
 		w.awaitCopied("t")
 	})
-}
-
-// checkpointSource returns a function that makes the source lose what was written since, as an unclean election does.
-func (w *world) checkpointSource() (lose func()) {
-	disks := w.source.Disks.Clone(machine.LoseNothing, rand.New(rand.NewPCG(1, 2)))
-	return func() {
-		w.source.Crash(machine.LoseNothing)
-		w.source.Disks = disks
-		w.source.Start()
-	}
 }

@@ -61,7 +61,7 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 
 func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 	run(t, func(w *world) {
-		w.MayEndWith("attachment_failing")
+		w.MayEndWith("attachment_failing", "bucket_occupied")
 		for _, name := range []string{"_schemas", "reorders"} {
 			w.source.create(name, 1, "remote.storage.enable=true")
 		}

@@ -109,7 +109,7 @@ func TestSegmentsThatNoCheckpointNamesAreFoundAndKept(t *testing.T) {
 		w.source.create("later", 1)
 		settle()
 		later := w.keys("/meta/ckpt/")[older:]
-		w.source.Bucket.SetRules(refuse("/meta/"))
+		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b")
 		w.source.Stop()
 		putBack := w.withhold(later...)
@@ -192,7 +192,7 @@ func TestANameInUseIsReportedAndNotTaken(t *testing.T) {
 
 func TestANewerFormatLeavesTheReplicaServing(t *testing.T) {
 	run(t, func(w *world) {
-		w.MayEndWith("attachment_upgrade_needed")
+		w.MayEndWith("attachment_upgrade_needed", "bucket_ahead") // the source has not written the checkpoint
 		w.orders("a")
 		r, cluster := w.replica(), w.source.Image().ClusterID
 		root := checkpoint.Root{ClusterID: cluster, Index: 1 << 40}
@@ -243,7 +243,7 @@ func TestANameConflictCostsNoRequests(t *testing.T) {
 		w.MayEndWith("attachment_topics_skipped")
 		w.source.create("taken", 1)
 		w.orders("a")
-		w.source.Bucket.SetRules(refuse("/meta/"))
+		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b")
 		w.source.Stop()
 		r := w.replica("firn.attach=", "firn.attach.poll.ms=10000")

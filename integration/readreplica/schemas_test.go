@@ -41,7 +41,7 @@ func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
 				w.uploadSchemas("1")
 				topic, _ := w.source.Image().Heading("_schemas")
 				cluster := w.source.Image().ClusterID
-				w.source.Bucket.SetRules(refuse("/meta/"))
+				w.source.Bucket.SetRules(refuseCheckpoints()...)
 				w.uploadSchemas("2 3")
 				w.source.Stop()
 				r := w.replica("firn.registry.listener=replica1:8081")

@@ -128,7 +128,7 @@ func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 		w.orders("a")
 		topic, _ := w.source.Image().Heading("orders")
 		cluster := w.source.Image().ClusterID
-		w.source.Bucket.SetRules(refuse("/meta/"))
+		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		k := w.replica().worker(earliest)

@@ -56,7 +56,7 @@ func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 		w.orders("a")
 		topic, _ := w.source.Image().Heading("orders")
 		cluster, lake := w.source.Image().ClusterID, objectstore.NewMemory()
-		w.source.Bucket.SetRules(refuse("/meta/"))
+		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		r := w.replica()
