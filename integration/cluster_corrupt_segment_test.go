@@ -41,19 +41,19 @@ func withCorruptSegment(t *testing.T, replicas []int, body func(c *cluster, sent
 
 func TestACorruptSegmentOfTheOnlyReplicaIsReportedAndUploadsContinue(t *testing.T) {
 	withCorruptSegment(t, []int{1}, func(c *cluster, sent []*kgo.Record) {
-		expectLoss := func(leader int) {
+		expectLoss := func(leader int, findings ...string) {
 			t.Helper()
 			c.sleep(10 * time.Second)
 			if code := c.fetchAt(leader, "", 0).ErrorCode; code != kerr.InvalidRecord.Code {
 				t.Errorf("a fetch of the lost offset returns %v", kerr.ErrorForCode(code))
 			}
 			expectSame(t, c.readTo("t", 0, 1, 60), sent[1:])
-			if said := c.expectHealth(4, "records_corrupt", "single_replicas"); !strings.Contains(said, "offsets 0 to 0 of t-0") {
+			if said := c.expectHealth(4, findings...); !strings.Contains(said, "offsets 0 to 0 of t-0") {
 				t.Errorf("health says %s", said)
 			}
 		}
 		c.awaitUploadOfT()
-		expectLoss(1)
+		expectLoss(1, "records_lost", "records_corrupt", "single_replicas")
 		c.crash(loseAllUnsynced, c.running()...)
 		c.wipe(1, 2, 3, 4)
 		report := c.restore(4, firn.RestoreOptions{})
@@ -61,7 +61,7 @@ func TestACorruptSegmentOfTheOnlyReplicaIsReportedAndUploadsContinue(t *testing.
 			t.Errorf("the restore reports %s", said)
 		}
 		c.begin(1, 2, 3, 4)
-		expectLoss(c.leaderOf("t", 0))
+		expectLoss(c.leaderOf("t", 0), "records_corrupt", "single_replicas")
 	})
 }
 

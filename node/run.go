@@ -32,7 +32,10 @@ func (n *Node) run() {
 		return nil
 	})
 	parts.Run("retention", p.retention.Run)
-	parts.Run("compaction", p.cleaner.Run)
+	parts.Run("compaction", func(ctx context.Context) error {
+		context.AfterFunc(ctx, h.rewriter.Stop)
+		return p.cleaner.Run(ctx)
+	})
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
 	if !b.Restoring {

@@ -3,10 +3,13 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
 )
@@ -36,4 +39,40 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 		}
 	}
 	return losses
+}
+
+// confirmTimeout ends a confirmation that makes no progress.
+const confirmTimeout = 30 * time.Second
+
+// confirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to).
+func (m *Manager) confirmRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
+	ctx, cancel := watchdog.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	if m.options.Claim != nil {
+		if err := m.options.Claim.Check(ctx); err != nil {
+			return err
+		}
+	}
+	tree, err := m.manifests.Get(ctx, id)
+	if err != nil {
+		return err
+	}
+	if tree.End < to {
+		return fmt.Errorf("the remote segments end at offset %d, below %d", tree.End, to)
+	}
+	for entry, err := range tree.Segments(ctx, max(from, tree.Start), to) {
+		if err != nil {
+			return err
+		}
+		key := tree.Key(entry).String()
+		info, err := m.options.Bucket.Stat(ctx, key)
+		if err != nil {
+			return fmt.Errorf("look for %s: %w", key, err)
+		}
+		if info.Size != entry.ObjectBytes {
+			return fmt.Errorf("%s has %d bytes instead of %d", key, info.Size, entry.ObjectBytes)
+		}
+		watchdog.Progress(ctx)
+	}
+	return nil
 }

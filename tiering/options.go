@@ -37,6 +37,7 @@ type Metadata interface {
 // Logs are the broker's local logs; storage.Manager has them.
 type Logs interface {
 	Log(tp kafka.TopicPartition) (*storage.Log, error)
+	KeepCorrupt(log *storage.Log, baseOffset int64) (path string, err error)
 }
 
 // Options are what a Manager is made of.

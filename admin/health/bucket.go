@@ -62,7 +62,8 @@ func (j *judge) uploads() {
 	j.find("records_corrupt", view.Warning, s,
 		"Records of "+s.of("partition")+" were corrupt before their upload, and had no other replica"+
 			because(s.example.Reason)+". Consumers get an error at those offsets.",
-		"`firn tier verify "+s.topics.first("TOPIC")+"` lists the offsets. Move consumers past them with `firn group seek`.")
+		"`firn tier verify "+s.topics.first("TOPIC")+"` lists the offsets. Move consumers past them with `firn group seek`, "+
+			"or accept the loss with `firn erase "+s.topics.first("TOPIC")+" --offsets FILE`, which turns them into a gap.")
 }
 
 // verification leaves out what a later and no less thorough one, on whichever node, has not found again.

@@ -117,8 +117,8 @@ func (j *judge) logs() {
 			"run `firn log verify PATH` to find the problem. If uploads wait at a corrupt segment, the broker logs why.")
 	s = j.topicsWith(func(r *Report) []Trouble { return r.Lost })
 	j.find("records_lost", view.Warning, s,
-		"Committed records of "+s.topics.text("topic")+" are lost, because a leader was elected without them. "+
-			"Copies are kept on "+ids("broker", s.brokers)+because(s.example.Reason)+".",
+		"Committed records of "+s.topics.text("topic")+" are lost, because a leader was elected without them "+
+			"or they were corrupt. Copies are kept on "+ids("broker", s.brokers)+because(s.example.Reason)+".",
 		"`firn log dump PATH` prints them. Produce again those that you need, then delete the "+
 			"{directory|directories} ending in `-lost-damaged`.")
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Committed records that the elected leader lacks may have no other copy. They are kept in a directory beside the log,
-// which only the operator or an erasure deletes.
+// Committed records that the elected leader lacks, or that are corrupt, may have no other copy. They are kept in a
+// directory beside the log, which only the operator or an erasure deletes.
 
 // LostRecords is such a directory.
 type LostRecords struct {
@@ -49,8 +50,34 @@ func (m *Manager) noteLost(folder string) {
 // disk has no room for all of them, it keeps the first segments and returns ErrNoSpace too. A retry makes no new copy.
 func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	defer l.holdSegments()()
-	dir := l.dir()
-	sum := sha256.Sum256(fmt.Append(nil, l.id, from, l.EndOffset(), l.EpochAt(l.EndOffset()-1)))
+	var full error
+	identity := fmt.Append(nil, l.id, from, l.EndOffset(), l.EpochAt(l.EndOffset()-1))
+	folder, err := m.keepCopy(l, identity, func(partial string) error {
+		err := l.copyTail(partial, from)
+		if errors.Is(err, ErrNoSpace) {
+			full, err = err, nil
+		}
+		return err
+	})
+	return folder, cmp.Or(err, full)
+}
+
+// KeepCorrupt copies a sealed segment to a directory of lost records, and returns its path. It keeps nothing if the
+// error is ErrNoSpace. A retry makes no new copy.
+func (m *Manager) KeepCorrupt(l *Log, baseOffset int64) (string, error) {
+	defer l.holdSegments()()
+	view, err := l.sealedView(baseOffset)
+	if err != nil {
+		return "", err
+	}
+	return m.keepCopy(l, fmt.Append(nil, l.id, baseOffset, view.nextBase), func(partial string) error {
+		return l.copySegmentTail(&view, partial, baseOffset)
+	})
+}
+
+// keepCopy has fill write a directory of lost records, unless the one with that identity exists.
+func (m *Manager) keepCopy(l *Log, identity []byte, fill func(partial string) error) (string, error) {
+	dir, sum := l.dir(), sha256.Sum256(identity)
 	folder := path.Join(dir.path, asideName(l.topicPartition, kafka.UUID(sum[:len(kafka.UUID{})]), lostFolderSuffix))
 	if m.isFolder(folder) {
 		return folder, m.env.fs.SyncDir(dir.path)
@@ -61,11 +88,8 @@ func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	if err == nil {
 		err = writePartitionMetadata(m.env.fs, partial, l.id)
 	}
-	var full error
 	if err == nil {
-		if err = l.copyTail(partial, from); errors.Is(err, ErrNoSpace) {
-			full, err = err, nil
-		}
+		err = fill(partial)
 	}
 	if err == nil {
 		err = m.env.fs.SyncDir(partial)
@@ -75,7 +99,7 @@ func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	}
 	if err != nil {
 		m.removeLater(partial, 0)
-		if errors.Is(err, syscall.ENOSPC) {
+		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, ErrNoSpace) {
 			return "", ErrNoSpace
 		}
 		return "", storageError(fmt.Sprintf("keep the lost records of %s", l.topicPartition), dir.judge(err))
@@ -84,7 +108,7 @@ func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	if err := m.env.fs.SyncDir(dir.path); err != nil {
 		return "", storageError(fmt.Sprintf("keep the lost records of %s", l.topicPartition), dir.judge(err))
 	}
-	return folder, full
+	return folder, nil
 }
 
 // copyTail needs the right to swap segments.

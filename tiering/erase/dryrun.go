@@ -186,6 +186,13 @@ func (c *count) countRemote(ctx context.Context, t *target, tree *manifest.Tree,
 		group.Go(func() error {
 			part := &parts[i]
 			err := c.confirmDamage(ctx, tree, entry, c.options.Rewriter.Scan(ctx, stored(tree, entry), c.counter(t, part)))
+			if err == nil {
+				err = t.visitLost(ctx, tree, entry, func(listed int) {
+					if !c.matched[listed].Swap(true) {
+						part.Records++
+					}
+				})
+			}
 			if isDamage(err) {
 				part.Obstacles, err = []string{fmt.Sprintf("partition %d: %v", t.partition, err)}, nil
 			}

@@ -128,6 +128,9 @@ func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []comma
 		}
 		group.Go(func() error {
 			if matches[i], errs[i] = p.hasMatch(ctx, t, stored(tree, entry)); !matches[i] && errs[i] == nil {
+				errs[i] = t.visitLost(ctx, tree, entry, func(int) { matches[i] = true })
+			}
+			if !matches[i] && errs[i] == nil {
 				p.clean.add(entry.UploadID)
 			}
 			return nil

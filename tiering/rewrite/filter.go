@@ -56,6 +56,8 @@ func (r *Rewriter) scan(ctx context.Context, key string, tail *segment.Tail, vis
 type Filter interface {
 	// Append appends what is kept of a batch. It must keep transaction markers.
 	Append(dst []byte, batch record.Batch) ([]byte, error)
+	// StillLost returns which of the lost offsets stay lost. The others become a gap.
+	StillLost(ranges []segment.Lost) []segment.Lost
 	// Command returns the command that commits the replacement.
 	Command(replace command.ReplaceRange) command.Command
 }
@@ -75,7 +77,7 @@ func (l *Log) Filter(ctx context.Context, old command.SegmentEntry, filter Filte
 		return err
 	}
 	defer s.Abort()
-	s.aborted, s.command = tail.AbortedTransactions, filter.Command
+	s.aborted, s.command, s.stillLost = tail.AbortedTransactions, filter.Command, filter.StillLost
 	s.wanted = func(logStart int64) bool { return logStart < old.EndOffset }
 	var kept []byte
 	err = l.scan(ctx, l.key(old), tail, func(batch record.Batch) (err error) {

@@ -59,15 +59,22 @@ type Rewriter struct {
 	codec      *segment.Codec
 	restorable restorable
 	buffers    sync.Pool // of *[]byte, for scans
+	// running is the context of the methods that take none, which the log cleaner calls. stop ends it.
+	running context.Context
+	stop    context.CancelFunc
 }
 
 // New makes a Rewriter.
 func New(options Options) *Rewriter {
+	running, stop := context.WithCancel(context.Background())
 	return &Rewriter{
-		options: options, codec: segment.NewCodec(options.Heavy),
+		options: options, codec: segment.NewCodec(options.Heavy), running: running, stop: stop,
 		restorable: restorable{logs: map[kafka.TopicIDPartition]*restorableLog{}},
 	}
 }
+
+// Stop ends the transfers of the methods that take no context. A slow transfer has no other time limit.
+func (r *Rewriter) Stop() { r.stop() }
 
 // Prepare makes the folder for segments on their way, and removes what a stop has left there.
 func (r *Rewriter) Prepare() error {
@@ -119,7 +126,7 @@ func (l *Log) Segments() ([]command.SegmentEntry, error) {
 }
 
 func (l *Log) segments() ([]command.SegmentEntry, error) {
-	ctx, cancel := watchdog.WithTimeout(context.Background(), lookTimeout)
+	ctx, cancel := watchdog.WithTimeout(l.running, lookTimeout)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {
@@ -147,7 +154,7 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 		if entry.EndOffset <= start || entry.BaseOffset >= end || entry.Flags&command.HasAbortedTransactions == 0 {
 			continue
 		}
-		tail, err := l.tail(context.Background(), entry)
+		tail, err := l.tail(l.running, entry)
 		if err != nil {
 			return nil, told(l.confirmMissing(err))
 		}
@@ -175,7 +182,7 @@ func (l *Log) tail(ctx context.Context, entry command.SegmentEntry) (*segment.Ta
 
 // find is the segment that begins at an offset.
 func (l *Log) find(base int64) (command.SegmentEntry, error) {
-	ctx, cancel := watchdog.WithTimeout(context.Background(), requestTimeout)
+	ctx, cancel := watchdog.WithTimeout(l.running, requestTimeout)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {
@@ -194,7 +201,7 @@ func (l *Log) Open(base int64) (*Source, error) {
 	if err != nil {
 		return nil, told(l.confirmMissing(err))
 	}
-	tail, err := l.tail(context.Background(), entry)
+	tail, err := l.tail(l.running, entry)
 	if err != nil {
 		return nil, told(l.confirmMissing(err))
 	}

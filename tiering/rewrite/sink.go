@@ -35,6 +35,8 @@ type Sink struct {
 	onlyPacked         bool                      // the segment is not committed unless it is packed
 	compacts           bool                      // the segment is the log cleaner's, so a legal hold stops it
 	wanted             func(logStart int64) bool // asked before each attempt to commit; nil: it always is
+	// stillLost returns which of the lost offsets stay lost; nil keeps all.
+	stillLost func([]segment.Lost) []segment.Lost
 	// command returns what is proposed instead of a ReplaceRange; it may be nil.
 	command func(command.ReplaceRange) command.Command
 }
@@ -93,7 +95,7 @@ func (s *Sink) Abort() {
 }
 
 // Commit puts the segment into the bucket and has it take the place of the old ones, at once.
-func (s *Sink) Commit() error { return s.commit(context.Background()) }
+func (s *Sink) Commit() error { return s.commit(s.log.running) }
 
 func (s *Sink) commit(ctx context.Context) error {
 	if err := s.upload(ctx); err != nil {
@@ -172,7 +174,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	return entry, l.options.Bucket.Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
 }
 
-// lost returns the lost offsets of the old segments, which must not become a gap that readers skip.
+// lost returns the lost offsets of the old segments, which only an erasure may turn into a gap that readers skip.
 func (s *Sink) lost(ctx context.Context) (lost []segment.Lost, err error) {
 	for _, old := range s.old {
 		if manifest.HasLost(old) {
@@ -182,6 +184,9 @@ func (s *Sink) lost(ctx context.Context) (lost []segment.Lost, err error) {
 			}
 			lost = append(lost, tail.Lost...)
 		}
+	}
+	if s.stillLost != nil {
+		lost = s.stillLost(lost)
 	}
 	return lost, nil
 }

@@ -30,7 +30,7 @@ type Source struct {
 // Next is the next batch, valid until the next call; io.EOF is the end. The checksums of the object are right, which
 // were made of batches that had been checked.
 func (s *Source) Next() (record.Batch, error) {
-	batch, err := s.nextBatch(context.Background())
+	batch, err := s.nextBatch(s.log.running)
 	if err != nil && err != io.EOF {
 		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, s.log.confirmMissing(err)))
 	}

@@ -49,7 +49,8 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 	}
 	open, assemble := log.SegmentFiles, seal
 	if job.Corrupt {
-		open, assemble = log.CorruptSegmentFiles, t.salvage
+		open = func(base int64) (storage.SegmentFiles, error) { return t.openCorrupt(log, base) }
+		assemble = t.salvage
 	}
 	files, err := open(job.SegmentBase)
 	if errors.Is(err, kafka.OffsetOutOfRange) { // retention was faster, or the log cleaner

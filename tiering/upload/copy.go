@@ -73,7 +73,7 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 		if tier, err = t.sealDue(ctx, log, tier); err != nil {
 			return err
 		}
-		if err = t.dropCorrupt(log, tier); err != nil {
+		if err = t.dropCorrupt(ctx, log, tier); err != nil {
 			return err
 		}
 		end := tier.End

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -17,7 +19,12 @@ import (
 type losses struct {
 	any     atomic.Bool
 	version int64 // of the tier state that was checked last; only Run uses it
+	// confirmAt is when dropCorrupt may ask the bucket again; only Run uses it.
+	confirmAt time.Time
 }
+
+// confirmInterval is the time between two attempts to confirm the remote copies of local segments.
+const confirmInterval = time.Minute
 
 // HasLostOffsets reports whether the remote segments may have lost offsets.
 func (t *Task) HasLostOffsets() bool { return t.losses.any.Load() }
@@ -37,13 +44,15 @@ func (t *Task) checkLosses() {
 // maySalvage returns nil if the corrupt batches of a segment may be given up, or else the reason not to.
 func (t *Task) maySalvage() error {
 	img := t.options.Metadata.Image()
-	partition, found := img.PartitionByID(t.partition.ID)
-	if !found {
-		if partition, found = img.DeletedPartition(t.partition.ID); !found {
-			return errFenced
-		}
+	var copies int
+	if partition, found := img.PartitionByID(t.partition.ID); found {
+		copies = len(partition.Replicas)
+	} else if partition, found = img.DeletedPartition(t.partition.ID); found {
+		copies = len(partition.ISR) // it has no replicas, and only these brokers keep their logs
+	} else {
+		return errFenced
 	}
-	if len(partition.Replicas) > 1 {
+	if copies > 1 {
 		return errOtherReplicas
 	}
 	return command.NeedLevel("the upload of its intact batches", command.Level9, img.FeatureLevel(command.Feature))
@@ -66,6 +75,22 @@ func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 	return nil
 }
 
+// openCorrupt opens a corrupt segment once it has a copy that outlasts the log. Without room for that, the upload
+// continues, because it may be what frees the disk. Under a legal hold it waits instead.
+func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, error) {
+	path, err := t.options.KeepCorrupt(log, base)
+	topic, _ := headingOf(t.options.Metadata.Image(), t.partition.ID.ID)
+	switch {
+	case err == nil:
+		t.logger().Warn("kept a copy of a corrupt segment", "segment", base, "directory", path)
+	case errors.Is(err, storage.ErrNoSpace) && !settings.IsHeld(topic.Configs):
+		t.logger().Error("the disk has no room for a copy of a corrupt segment", "segment", base)
+	default:
+		return storage.SegmentFiles{}, fmt.Errorf("keep a copy of the corrupt segment: %w", err)
+	}
+	return log.CorruptSegmentFiles(base)
+}
+
 // salvage makes an object of the intact batches of a corrupt segment.
 func (t *Task) salvage(ctx context.Context, files storage.SegmentFiles, tail segment.Tail) (*segment.Object, error) {
 	tail.DataBytes, tail.OffsetIndex = files.Data.Size(), files.OffsetIndex
@@ -81,9 +106,10 @@ func (t *Task) salvage(ctx context.Context, files storage.SegmentFiles, tail seg
 }
 
 // dropCorrupt deletes the local segments up to the last corrupt one that is uploaded, if no replica can replace them.
-// The bucket then serves the intact batches, which the local segment does not.
-func (t *Task) dropCorrupt(log *storage.Log, tier image.TierState) error {
-	if log.Damage() == nil || t.maySalvage() != nil {
+// The bucket then serves the intact batches, which the local segment does not. They stay while the bucket does not
+// confirm its copies, and that stops no upload.
+func (t *Task) dropCorrupt(ctx context.Context, log *storage.Log, tier image.TierState) error {
+	if log.Damage() == nil || t.maySalvage() != nil || time.Now().Before(t.losses.confirmAt) {
 		return nil
 	}
 	end := int64(0)
@@ -94,6 +120,14 @@ func (t *Task) dropCorrupt(log *storage.Log, tier image.TierState) error {
 	}
 	if end == 0 {
 		return nil
+	}
+	if err := t.options.ConfirmRemote(ctx, t.partition.ID, log.LocalLogStartOffset(), end); err != nil {
+		if ctx.Err() == nil {
+			t.logger().Warn("keeping a corrupt local segment and those before it: their remote copies are not confirmed",
+				"end", end, "err", err)
+		}
+		t.losses.confirmAt = time.Now().Add(confirmInterval)
+		return ctx.Err()
 	}
 	_, err := log.MoveLocalStart(end, "corrupt segment")
 	return err

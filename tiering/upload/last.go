@@ -62,6 +62,10 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 	}
 	for i, job := range jobs {
 		object, err := t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
+		if errors.As(err, new(*damagedError)) && !job.Corrupt && t.maySalvage() == nil {
+			job.Corrupt = true // the next attempt opens the log again, and would not know that
+			object, err = t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
+		}
 		if err != nil {
 			return err
 		}
