@@ -179,9 +179,54 @@ func TestACorruptLastInSyncReplicaGivesUpTheLeadership(t *testing.T) {
 				elect(c)
 				c.awaitISR("t", 2, 3)
 				expectEqual(t, "records", len(c.read("t", 0, 0)), 20)
+				c.expectTheCorruptLogKept()
 			})
 		})
 	}
+}
+
+// expectTheCorruptLogKept checks that broker 2 keeps the last record of corruptTheLastInSyncReplica.
+func (c *cluster) expectTheCorruptLogKept() {
+	c.t.Helper()
+	c.sleep(5 * time.Minute)
+	folders := c.lostFolders(2)
+	if len(folders) != 1 || !bytes.Contains(c.logIn(2, folders[0]), []byte("record 99")) {
+		c.t.Fatalf("the only copy of the later records is not in %v", c.foldersNamed(2, "t"))
+	}
+	c.expectHealth(1, "records_lost")
+}
+
+func TestACorruptReplicaThatMissedAnUncleanElectionKeepsItsRecords(t *testing.T) {
+	for _, written := range []int{0, 200} {
+		t.Run(fmt.Sprint(written, " new records"), func(t *testing.T) {
+			inPair(t, "1", func(c *cluster) {
+				c.corruptTheLastInSyncReplica()
+				c.stop(2)
+				c.begin(3)
+				must(t, c.elect(kadm.ElectLiveReplica, "t"))
+				c.batches("t", 0, 1000, written)
+				c.begin(2)
+				c.awaitISR("t", 2, 3)
+				c.expectTheCorruptLogKept()
+			})
+		})
+	}
+}
+
+func TestACorruptLogIsDeletedIfTheLeaderHasAllItsRecords(t *testing.T) {
+	inPair(t, "1", func(c *cluster) {
+		c.batches("t", 0, 0, 100)
+		c.sleep(3 * time.Second)
+		c.stop(2)
+		c.batches("t", 0, 100, 20)
+		segment := c.folderOf(2, "t", 0) + "/00000000000000000000.log"
+		must(t, vfs.WriteFileAtomic(c.members[2].disks.Files, segment, []byte("corrupt")))
+		c.begin(2)
+		c.awaitISR("t", 2, 3)
+		c.sleep(5 * time.Minute)
+		expectEqual(t, "directories", len(c.foldersNamed(2, "t")), 1)
+		c.expectHealth(1)
+	})
 }
 
 func TestAnUncleanElectionAfterAPowerLossAvoidsACorruptReplica(t *testing.T) {

@@ -70,3 +70,23 @@ func TestDeleteRecordsCanBeUndoneDirectlyAfterTieredStorageIsEnabled(t *testing.
 		expectSame(t, c.everything("t", 0), sent)
 	})
 }
+
+func TestALaterDeletionDoesNotForgetAnEarlierOne(t *testing.T) {
+	besideController(t, nil, func(c *cluster) {
+		c.createOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "1", "remote.storage.enable": "false"})
+		c.batches("t", 0, 0, 20)
+		c.stop(2)
+		c.batches("t", 0, 20, 40)
+		c.stop(3)
+		must(t, c.deleteBelow(50))
+		c.stop(1)
+		c.electTheLaggingReplica()
+		must(t, c.deleteBelow(10))
+		c.stop(2)
+		c.begin(3)
+		c.sleep(20 * time.Second)
+		must(t, c.elect(kadm.ElectLiveReplica, "t"))
+		c.awaitISR("t", 3)
+		expectEqual(t, "the log start offset", c.offsetAt("t", 0, earliest), 50)
+	})
+}

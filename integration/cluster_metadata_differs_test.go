@@ -91,3 +91,23 @@ func TestNodesHaveTheSameMetadataAfterAQuorumRecoveryAndARestore(t *testing.T) {
 		c.expectComparison(1, "[1 2 3] [] [] []")
 	})
 }
+
+func TestADifferenceOutlastsComparisonsWithoutItsNode(t *testing.T) {
+	inCluster(t, 1, 3, nil, func(c *cluster) {
+		c.beginAt(command.Level9, 1, 2, 3)
+		c.stop(3)
+		c.giveOtherMetadata(3)
+		c.begin(3)
+		c.expectComparison(1, "[1 2 3] [] [3] [group configs]")
+		c.stop(3)
+		for range 2 {
+			c.expectComparison(1, "[1 2] [3] [] []")
+		}
+		c.restart(1)
+		c.begin(3)
+		c.sleep(time.Minute)
+		if said := c.expectHealth(2, "metadata_differs"); !strings.Contains(said, "node 3 differs") {
+			t.Errorf("health does not name the node: %s", said)
+		}
+	})
+}

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -102,5 +103,35 @@ func TestDropKeepsRecordsThatAReplicaCanCopy(t *testing.T) {
 		c.inSync("t")
 		c.stop(1)
 		expectSame(t, c.read("t", 0, starts[0]), sent[starts[0]:])
+	})
+}
+
+func TestDisablingKeepsTheRemoteCopyOfACorruptLocalSegment(t *testing.T) {
+	besideUndoController(t, func(c *cluster) {
+		c.createOn([]int{1}, "t", tiered(map[string]string{"local.retention.ms": "-2", "firn.remote.roll.ms": "2000"}))
+		client, sent := c.client(), numbered("t", 0, 0, 60, 1000)
+		for _, record := range sent {
+			c.produce(client, record)
+		}
+		client.Close()
+		c.awaitUploadOfT()
+		c.configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		c.stop(1)
+		secondBatch := 12 + int(binary.BigEndian.Uint32(c.logOf(1, "t", 0)[8:]))
+		c.flipByteOfT(1, secondBatch+inFirstLength)
+		c.begin(1)
+		c.sleep(2 * time.Second)
+		c.fetchAt(1, "", 1) // finds the corruption
+		c.sleep(10 * time.Minute)
+		if c.tierOfT().Segments == 0 {
+			t.Fatal("the intact remote segments are deleted")
+		}
+		said := c.expectHealth(4, "logs_offline", "tier_disabling_waits", "single_replicas")
+		if !strings.Contains(said, "a local segment of the leader is corrupt") {
+			t.Errorf("health does not name the obstacle: %s", said)
+		}
+		c.configure(4, "t", "remote.storage.enable=true", "local.retention.ms=1000")
+		c.sleep(10 * time.Minute)
+		expectSame(t, c.readTo("t", 0, 0, 60), sent)
 	})
 }

@@ -1,24 +1,55 @@
 package health
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// metadataDiffers reports the newest comparison of the nodes' metadata, on whichever node it was made.
-func (j *judge) metadataDiffers() {
-	var newest command.Comparison
+// comparisons returns those of all nodes, newest first.
+func (j *judge) comparisons() (all []command.Comparison) {
 	for i := range j.Reports {
-		if made := j.Reports[i].Verified.Metadata; made != nil && made.Index > newest.Index {
-			newest = *made
+		if verified := &j.Reports[i].Verified; verified.Metadata != nil {
+			all = append(append(all, *verified.Metadata), verified.Earlier...)
 		}
 	}
-	what := "The metadata of " + ids("node", newest.Differing) + " differs from that of the majority"
-	if len(newest.Differing) == len(newest.Compared) {
-		what = "The metadata differs between " + ids("node", newest.Differing) + ", and no majority agrees"
+	slices.SortStableFunc(all, func(a, b command.Comparison) int { return cmp.Compare(b.Index, a.Index) })
+	return all
+}
+
+// supersedes reports whether a comparison has compared a node with another one, or was made after the node's removal.
+func supersedes(made command.Comparison, id kafka.BrokerID) bool {
+	if slices.Contains(made.Compared, id) {
+		return len(made.Compared) > 1
 	}
-	j.find("metadata_differs", view.Critical, about(newest.Differing),
-		what+because(listed(newest.Kinds, len(newest.Kinds)))+": clients and the controller may act on wrong metadata.",
+	return !slices.Contains(made.Missing, id)
+}
+
+// metadataDiffers reports the nodes whose metadata differed when it was last compared, on whichever node that was.
+func (j *judge) metadataDiffers() {
+	var differing []kafka.BrokerID
+	var kinds []string
+	all, majority := j.comparisons(), true
+	for i, made := range all {
+		for _, id := range made.Differing {
+			if !slices.ContainsFunc(all[:i], func(later command.Comparison) bool { return supersedes(later, id) }) {
+				differing, kinds = append(differing, id), append(kinds, made.Kinds...)
+				majority = majority && len(made.Differing) < len(made.Compared)
+			}
+		}
+	}
+	slices.Sort(differing)
+	slices.Sort(kinds)
+	kinds = slices.Compact(kinds)
+	what := "The metadata of " + ids("node", differing) + " differs from that of the majority"
+	if !majority {
+		what = "The metadata differs between " + ids("node", differing) + ", and no majority agrees"
+	}
+	j.find("metadata_differs", view.Critical, about(differing),
+		what+because(listed(kinds, len(kinds)))+": clients and the controller may act on wrong metadata.",
 		"Replace the metadata directory of each node that is wrong, one at a time: see \"When nodes have different "+
 			"metadata\" in docs/guides/troubleshooting.md. Then run `firn tier verify`.")
 }

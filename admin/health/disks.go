@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
@@ -115,12 +116,24 @@ func (j *judge) logs() {
 		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or corrupt"+because(s.example.Reason)+".",
 		"If another replica is the leader, the log is re-replicated automatically. If this is the last in-sync replica, "+
 			"run `firn log verify PATH` to find the problem. If uploads wait at a corrupt segment, the broker logs why.")
-	s = j.topicsWith(func(r *Report) []Trouble { return r.Lost })
-	j.find("records_lost", view.Warning, s,
-		"Committed records of "+s.topics.text("topic")+" are lost, because a leader was elected without them "+
-			"or they were corrupt. Copies are kept on "+ids("broker", s.brokers)+because(s.example.Reason)+".",
-		"`firn log dump PATH` prints them. Produce again those that you need, then delete the "+
+	j.recordsLost()
+}
+
+func (j *judge) recordsLost() {
+	s := j.topicsWith(func(r *Report) []Trouble { return slices.Concat(r.Lost, r.Unkept) })
+	what := "Committed records of " + s.topics.text("topic") +
+		" are lost, because a leader was elected without them or they were corrupt."
+	var advice []string
+	if kept := j.topicsWith(func(r *Report) []Trouble { return r.Lost }); kept.count > 0 {
+		what += " Copies are kept on " + ids("broker", kept.brokers) + because(kept.example.Reason) + "."
+		advice = append(advice, "`firn log dump PATH` prints them. Produce again those that you need, then delete the "+
 			"{directory|directories} ending in `-lost-damaged`.")
+	}
+	if unkept := j.topicsWith(func(r *Report) []Trouble { return r.Unkept }); unkept.count > 0 {
+		what += " There was no room for a complete copy on " + ids("broker", unkept.brokers) + "."
+		advice = append(advice, "The broker has logged the lost offsets, and reports the missing copy until it restarts.")
+	}
+	j.find("records_lost", view.Warning, s, what, strings.Join(advice, " "))
 }
 
 func (j *judge) cleaner() {

@@ -63,6 +63,8 @@ type Report struct {
 	Offline, SetAside, Uploads, StuckMoves []Trouble
 	// Lost are its directories with committed records that a leader lacked. The reason is a path.
 	Lost []Trouble `json:",omitempty"`
+	// Unkept are the partitions with such records for which its disk had no room.
+	Unkept []Trouble `json:",omitempty"`
 	// Corrupt are the partitions that it leads and that have offsets which were corrupt before their upload.
 	Corrupt []Trouble `json:",omitempty"`
 	// Disabling are the partitions that it leads and that keep remote segments although tiered storage is disabled.
@@ -129,6 +131,8 @@ type Verified struct {
 	Stray int       // objects that belong to nothing
 	// Metadata is the last comparison of the nodes' metadata, or nil.
 	Metadata *command.Comparison `json:",omitempty"`
+	// Earlier are its comparisons before that which were the last to include some node.
+	Earlier []command.Comparison `json:",omitempty"`
 }
 
 // Trouble is what is wrong with one topic or group on a node.

@@ -61,7 +61,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 			setAside.add(health.Trouble{Name: tp.Topic, Reason: reason.Error()})
 		}
 	}
-	report.Delivery, report.Occupants, report.Lost = w.delivery(), w.Occupants(), w.lost()
+	report.Delivery, report.Occupants, report.Lost, report.Unkept = w.delivery(), w.Occupants(), w.lost(), w.unkept()
 	report.Offline, report.SetAside, report.Disabling = offline.list(), setAside.list(), w.disabling()
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
@@ -120,7 +120,7 @@ func (w *Watch) verified() health.Verified {
 	return health.Verified{
 		StartedAt: progress.StartedAt, Depth: slices.Index(verify.Depths(), progress.Depth),
 		Whole: !progress.Running && progress.Err == "" && len(progress.Topics) == 0,
-		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]), Metadata: progress.Metadata,
+		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]), Metadata: progress.Metadata, Earlier: progress.Earlier,
 	}
 }
 

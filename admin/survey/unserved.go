@@ -46,3 +46,12 @@ func (w *Watch) lost() []health.Trouble {
 	}
 	return found.list()
 }
+
+// unkept lists the topics with lost records for which the disk had no room.
+func (w *Watch) unkept() []health.Trouble {
+	found := troubles{}
+	for _, tp := range w.Logs.Unkept() {
+		found.add(health.Trouble{Name: tp.Topic})
+	}
+	return found.list()
+}

@@ -123,7 +123,9 @@ func (m *Manager) openAgain() (served, left bool) {
 		case !p.mayBeReplaced(spec):
 			continue
 		}
-		fresh = append(fresh, m.prepare(topic, id.Partition, m.resolve(img, topic)))
+		next := m.prepare(topic, id.Partition, m.resolve(img, topic))
+		next.log.LastCopy = p.state.Load().lastCopy
+		fresh = append(fresh, next)
 	}
 	var made, unmade []opening
 	var names []kafka.TopicPartition

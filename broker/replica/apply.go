@@ -193,6 +193,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
 		adding: len(spec.Adding), moving: spec.Moving(), link: topic.Link, firstEpoch: topic.FirstEpoch,
+		lastCopy: p.holdsLastCopy(previous, spec),
 	}
 	if spec.Tier != nil {
 		next.erasedBelow = min(p.manager.newest().ErasedBelow(p.id), spec.Tier.End)
@@ -232,7 +233,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.noteElection(previous, next)
 	p.state.Store(next)
 	p.noteLeader(previous, next)
-	p.noteRepaired(previous, next)
+	p.noteRepaired(next)
 	p.followTierStart(next)
 	p.refreshLocalStart(next)
 	if previous == nil || next.followers != nil || next.replicas < previous.replicas {

@@ -14,7 +14,8 @@ import (
 // segments stay until every replica has the remaining log on its disk. Nothing is downloaded to that end.
 
 var (
-	errReplicasUnknown = errors.New("not all replicas are in sync and have reported their local logs")
+	errReplicasUnknown = errors.New("not all replicas are in sync and have reported an intact local log")
+	errLeaderCorrupt   = errors.New("a local segment of the leader is corrupt or missing")
 	errOnlyRemote      = errors.New("some records are only in the bucket, and the topic's settings keep them")
 	errNoSpareReplica  = errors.New("a replica lacks old records, and min.insync.replicas forbids re-replicating it")
 )
@@ -89,8 +90,11 @@ func (s survey) obstacle(from int64) error {
 // DisablingObstacle returns why a led partition keeps remote segments although its tiered storage is disabled. It
 // returns nil if they are deleted without an operator, and for all other partitions.
 func (p *Partition) DisablingObstacle() error {
-	if _, state, err := p.leading(kafka.NoLeaderEpoch); err != nil || p.Attached() || !p.isDisablingTier(state) {
+	switch _, state, err := p.leading(kafka.NoLeaderEpoch); {
+	case err != nil || p.Attached() || !p.isDisablingTier(state):
 		return nil
+	case p.corruptWhileDisabling(state):
+		return errLeaderCorrupt
 	}
 	s, known := p.manager.survey(p.id)
 	if !known {

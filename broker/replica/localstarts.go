@@ -33,7 +33,8 @@ type survey struct {
 	starts []int64
 }
 
-// survey returns false until all replicas are in sync and their local log start offsets are known.
+// survey returns false until all replicas are in sync and their local log start offsets are known. The offset of a
+// corrupt log does not count while tiered storage is being disabled.
 func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	p, err := m.PartitionByID(id)
 	if err != nil {
@@ -41,7 +42,7 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	spec, found := m.newest().PartitionByID(id)
-	if err != nil || !found || state.tier == nil || len(spec.ISR) < len(spec.Replicas) {
+	if err != nil || !found || state.tier == nil || len(spec.ISR) < len(spec.Replicas) || p.corruptWhileDisabling(state) {
 		return survey{}, false
 	}
 	s := survey{Partition: p, state: state, spec: spec}

@@ -44,6 +44,7 @@ type Partition struct {
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
 	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes
 	superseded          atomic.Int32 // a leader epoch in which another broker leads, whatever state says
+	repeated            atomic.Int64 // how far the metadata's DeleteRecords covered the log when this leader began
 	isolated            atomic.Bool  // acks=all is rejected; see Manager.Isolate
 	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
 	// manager's applying guards it.
@@ -82,6 +83,8 @@ type leadership struct {
 	erasedBelow int64
 	// alwaysInSync says that this process has had this log in the ISR since the first leader epoch.
 	alwaysInSync bool
+	// lastCopy says that no other replica is known to have all committed records of this log: see holdsLastCopy.
+	lastCopy bool
 	// elsewhere says of a deleted replica that its partition lives on.
 	elsewhere bool
 	// begin is where the log ended when this broker began to lead, and followers what it knows of the other replicas:

@@ -35,10 +35,16 @@ func (p *Partition) isDisablingTier(state *leadership) bool {
 	return state.tier != nil && state.tier.Segments > 0 && !p.Config().RemoteStorageEnable
 }
 
+// corruptWhileDisabling reports whether the remote segments that are to be deleted may have the only intact copy of
+// some local records.
+func (p *Partition) corruptWhileDisabling(state *leadership) bool {
+	return p.log != nil && p.isDisablingTier(state) && p.log.Damage() != nil
+}
+
 // localStart returns what a follower reports. It reports nothing in normal operation, where the field would cost an
-// allocation for each fetch, nor once it has been told to re-replicate.
+// allocation for each fetch, nor once it has been told to re-replicate, nor if its log cannot replace the bucket.
 func (p *Partition) localStart(state *leadership) LocalStart {
-	if p.rereplicates.Load() || !p.isDisablingTier(state) && !p.lacksRecords(state) {
+	if p.rereplicates.Load() || !p.isDisablingTier(state) && !p.lacksRecords(state) || p.corruptWhileDisabling(state) {
 		return LocalStart{}
 	}
 	return LocalStart{Offset: p.log.LocalLogStartOffset(), Reported: true}

@@ -39,6 +39,9 @@ func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(
 // offerResignation has the controller told so, with the wishes for other in-sync replicas, and a damaged log replaced
 // once it knows.
 func (p *Partition) offerResignation() {
+	if state := p.state.Load(); state.leader != p.manager.options.BrokerID && p.corruptWhileDisabling(state) {
+		p.manager.led.note(p) // the next fetch withdraws its local log start offset
+	}
 	if p.manager.options.ChangeISR != nil && p.resigns() {
 		p.manager.wishes.add(p)
 	} else if p.log != nil && (p.log.Err() != nil || p.log.Damage() != nil) && !p.state.Load().inSync {
@@ -73,12 +76,28 @@ func (p *Partition) mayProve(state *leadership) error {
 	return unfit() // who finds the damage from here on finds the epoch, too
 }
 
-// noteRepaired lets go of what was kept of a damaged log, when the replica has caught up with another one. If it
-// leads before that, the damaged log may have records that are lost otherwise.
-func (p *Partition) noteRepaired(previous, next *leadership) {
-	if next.inSync && next.isr > 1 && (previous == nil || !previous.inSync) {
-		p.manager.options.Logs.Repaired(p.topicPartition, p.id.ID)
-	} else if next.leader == p.manager.options.BrokerID && next.isr == 1 {
-		p.manager.options.Logs.KeepReplaced(p.topicPartition, p.id.ID)
+// holdsLastCopy reports whether this replica has resigned as the last one with all committed records, and has not been
+// counted on since. Any other leader is then the result of an unclean election.
+func (p *Partition) holdsLastCopy(previous *leadership, spec *image.Partition) bool {
+	own := p.manager.options.BrokerID
+	if previous != nil && previous.lastCopy {
+		return !spec.CountsOn(own)
+	}
+	return spec.Leader == kafka.NoBroker && len(spec.ISR)+len(spec.Eligible) == 0 &&
+		len(spec.Witnesses) == 1 && spec.Witnesses[0] == own
+}
+
+// noteRepaired deletes what was kept of a corrupt log when the replica has caught up with another one, and has all
+// committed records again. If it lacks some, or leads before that, the corrupt log may have their only copy.
+func (p *Partition) noteRepaired(next *leadership) {
+	m, logs := p.manager, p.manager.options.Logs
+	switch {
+	case next.leader == m.options.BrokerID && next.isr == 1:
+		logs.KeepReplaced(p.topicPartition, p.id.ID)
+	case !next.inSync || next.isr == 1:
+	case next.linked() || !logs.LacksReplaced(p.log): // a linked log follows its source, whose losses the link reports
+		logs.Repaired(p.topicPartition, p.id.ID)
+	case next.leader != kafka.NoBroker && m.registered(m.newest()): // else the ISR may be that of an earlier process
+		logs.KeepReplaced(p.topicPartition, p.id.ID)
 	}
 }

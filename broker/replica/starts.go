@@ -54,6 +54,9 @@ func (p *Partition) recordDeletion(ctx context.Context, offset int64) error {
 		return err
 	}
 	offset = min(offset, log.LogStartOffset())
+	if offset <= p.repeated.Load() {
+		return nil // the metadata covers it, and may cover more on a replica that an unclean election has left behind
+	}
 	state.followers.mu.Lock()
 	missed := slices.ContainsFunc(spec.Replicas, func(id kafka.BrokerID) bool {
 		return id != state.leader && state.followers.starts[id] < offset
@@ -77,6 +80,7 @@ func (p *Partition) repeatDeletion(deleted image.Deletion) error {
 			start = min(start, entry.StartOffset)
 		}
 	}
+	p.repeated.Store(start)
 	if start <= p.log.LogStartOffset() {
 		return nil
 	}

@@ -19,6 +19,8 @@ type NewLog struct {
 	Directory kafka.UUID
 	// Replaceable says that other replicas have all that was committed: a damaged log is given up, and begins anew.
 	Replaceable bool
+	// LastCopy says that they may not, because of an unclean election: the damaged log is kept as lost records.
+	LastCopy bool
 	// Copied says that the log gets its records from another replica. If it was in another directory, it begins empty,
 	// and not behind what it had there.
 	Copied bool
@@ -102,7 +104,7 @@ func (m *Manager) createLog(wanted NewLog) (*Log, error) {
 		return nil, err
 	}
 	if wanted.Replaceable {
-		if err := errors.Join(m.dropDamaged(tp), m.dropMisplaced(wanted)); err != nil {
+		if err := errors.Join(m.dropDamaged(tp, wanted.LastCopy), m.dropMisplaced(wanted)); err != nil {
 			return nil, err
 		}
 	}

@@ -76,10 +76,11 @@ func (l *Log) judgeAppend(err error) error {
 
 // dropDamaged takes a log away that is damaged, or could not be opened as something in it is damaged or missing. A log
 // whose disk has failed, or is full, stays.
-func (m *Manager) dropDamaged(tp kafka.TopicPartition) error {
+func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	m.mu.Lock()
-	l, damage := m.logs[tp], m.offline[tp].Err
+	l, offline := m.logs[tp], m.offline[tp]
 	m.mu.Unlock()
+	damage := offline.Err
 	var corrupt *CorruptError
 	var missing *MissingError
 	if l != nil {
@@ -92,17 +93,23 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition) error {
 	}
 	m.env.logger.Warn("discarding corrupt log to re-replicate it from another replica", "partition", tp.String(),
 		"err", damage)
+	committed := m.committedOf(l, offline) // the removal deletes the saved state
 	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, _ time.Duration) error {
-		return m.keepDamaged(dir, from, tp, id)
+		switch {
+		case m.isGone(from.path()):
+			return nil
+		case lastCopy:
+			return m.renameToLost(dir, from.path(), tp)
+		}
+		return m.keepDamaged(dir, from, tp, id, committed)
 	})
 }
 
 // keepDamaged puts the folder of a damaged log aside, if the disk has room for it beside a new copy. An earlier one
 // stays in its place: the later has only what other replicas have given it since.
-func (m *Manager) keepDamaged(dirPath string, from *folder, tp kafka.TopicPartition, id kafka.TopicID) error {
-	if m.isGone(from.path()) {
-		return nil
-	}
+func (m *Manager) keepDamaged(
+	dirPath string, from *folder, tp kafka.TopicPartition, id kafka.TopicID, committed committedEnd,
+) error {
 	dir := m.directoryAt(dirPath)
 	name := asideName(tp, id, damagedFolderSuffix)
 	m.mu.Lock()
@@ -111,6 +118,7 @@ func (m *Manager) keepDamaged(dirPath string, from *folder, tp kafka.TopicPartit
 	if earlier || dir.room(m.sizeOf(from.path())) != nil {
 		return m.moveToDeleted(dir.path, from, tp, 0)
 	}
+	m.saveCommitted(from, committed)
 	m.mu.Lock()
 	m.damaged[name] = dir // before the rename, or PurgeLeftovers would take it for unused
 	m.mu.Unlock()

@@ -49,6 +49,23 @@ func (m *Manager) noteLost(folder string) {
 // KeepLost copies the batches of a log from an offset on to a directory of lost records, and returns its path. If the
 // disk has no room for all of them, it keeps the first segments and returns ErrNoSpace too. A retry makes no new copy.
 func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
+	folder, err := m.copyLost(l, from)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if errors.Is(err, ErrNoSpace) && !slices.Contains(m.unkept, l.topicPartition) {
+		m.unkept = append(m.unkept, l.topicPartition)
+	}
+	return folder, err
+}
+
+// Unkept returns the partitions for which KeepLost has returned ErrNoSpace since the start.
+func (m *Manager) Unkept() []kafka.TopicPartition {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.unkept)
+}
+
+func (m *Manager) copyLost(l *Log, from int64) (string, error) {
 	defer l.holdSegments()()
 	var full error
 	identity := fmt.Append(nil, l.id, from, l.EndOffset(), l.EpochAt(l.EndOffset()-1))
@@ -165,20 +182,29 @@ func (l *Log) copySegmentTail(view *segmentView, folder string, from int64) erro
 }
 
 // KeepReplaced turns the corrupt log that a partition's log has replaced, if there is one, into a directory of lost
-// records: the replica leads without having caught up.
+// records: the replica leads without having caught up, or its leader lacks some of them.
 func (m *Manager) KeepReplaced(tp kafka.TopicPartition, id kafka.TopicID) {
 	dir, name := m.takeDamaged(tp, id)
 	if dir == nil {
 		return
 	}
-	folder := path.Join(dir.path, asideName(tp, kafka.NewUUID(), lostFolderSuffix))
-	err := m.env.fs.Rename(path.Join(dir.path, name), folder)
-	if err == nil {
-		m.noteLost(folder)
-		err = m.env.fs.SyncDir(dir.path)
-	}
-	if err != nil {
+	if err := m.renameToLost(dir.path, path.Join(dir.path, name), tp); err != nil {
 		m.env.logger.Warn("failed to rename a replaced log that may hold lost records", "directory",
 			path.Join(dir.path, name), "err", err)
 	}
+}
+
+func (m *Manager) renameToLost(dir, from string, tp kafka.TopicPartition) error {
+	folder := path.Join(dir, asideName(tp, kafka.NewUUID(), lostFolderSuffix))
+	err := m.env.fs.Rename(from, folder)
+	if err == nil {
+		m.noteLost(folder)
+		m.env.logger.Warn("keeping a corrupt log that may have committed records which the leader lacks",
+			"partition", tp.String(), "kept_in", folder)
+		err = m.env.fs.SyncDir(dir)
+	}
+	if err != nil {
+		return storageError(fmt.Sprintf("keep the lost records of %s", tp), err)
+	}
+	return nil
 }

@@ -67,3 +67,20 @@ func TestAReplacedLogIsKeptForGoodIfItsReplicaLeadsBeforeItIsInSync(t *testing.T
 		t.Errorf("the lost records are %v", lost)
 	}
 }
+
+func TestLostRecordsThatFindNoRoomAreRemembered(t *testing.T) {
+	d := newDisk()
+	d.fs = vfs.NewFaulty(d.fs, func(op vfs.Op) error {
+		if strings.HasSuffix(op.NewName, lostFolderSuffix) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	m, l := d.open(t, Config{})
+	appendBatch(t, l, batchOf(2, 1000), 0, 1)
+	for range 2 {
+		if _, err := m.KeepLost(l, 0); !errors.Is(err, ErrNoSpace) || len(m.Unkept()) != 1 {
+			t.Fatalf("the copy returns %v, and %v are remembered", err, m.Unkept())
+		}
+	}
+}

@@ -1,6 +1,12 @@
 package verify
 
-import "context"
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+)
 
 // compareMetadata is the first step of a verification of all topics. It does not need the bucket.
 func (v *Verifier) compareMetadata(ctx context.Context) error {
@@ -20,7 +26,31 @@ func (v *Verifier) compareMetadata(ctx context.Context) error {
 	if err := ctx.Err(); err != nil { // the progress may be that of another verification by now
 		return err
 	}
+	if last := v.progress.Metadata; last != nil {
+		v.progress.Earlier = notSuperseded(result, append([]command.Comparison{*last}, v.progress.Earlier...))
+	}
 	v.progress.Metadata, v.progress.Compared = result, true
 	v.save()
 	return nil
+}
+
+// notSuperseded returns the earlier comparisons that are the last to include a node which the newest one lacks.
+func notSuperseded(newest *command.Comparison, earlier []command.Comparison) (kept []command.Comparison) {
+	if newest == nil {
+		return nil
+	}
+	open := slices.Clone(newest.Missing)
+	if len(newest.Compared) == 1 { // it was compared with nothing
+		open = append(open, newest.Compared...)
+	}
+	for _, made := range earlier {
+		before := len(open)
+		if len(made.Compared) > 1 {
+			open = slices.DeleteFunc(open, func(id kafka.BrokerID) bool { return slices.Contains(made.Compared, id) })
+		}
+		if len(open) < before {
+			kept = append(kept, made)
+		}
+	}
+	return kept
 }

@@ -124,6 +124,8 @@ type Progress struct {
 	// Metadata is the last comparison of the nodes' metadata, or nil. Compared says that this verification has made it.
 	Metadata *command.Comparison `json:",omitempty"`
 	Compared bool                `json:",omitempty"`
+	// Earlier are the comparisons before it that were the last to include some node, newest first.
+	Earlier []command.Comparison `json:",omitempty"`
 
 	// Where it is: what comes before this topic, partition and offset is done.
 
@@ -190,7 +192,8 @@ func (v *Verifier) Stop() {
 // begin needs mu.
 func (v *Verifier) begin(next Progress) {
 	next.Running, next.StartedAt, next.Found = true, time.Now().UnixMilli(), map[Kind]int64{}
-	next.Metadata = v.progress.Metadata // a verification of some topics must not hide a difference
+	// A verification of some topics must not hide a difference.
+	next.Metadata, next.Earlier = v.progress.Metadata, v.progress.Earlier
 	v.progress = next
 	v.interrupt()
 }

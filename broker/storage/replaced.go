@@ -1,0 +1,88 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// A corrupt log cannot be compared with the leader's as a follower's is. Its directory gets a file that says how far it
+// was committed, and its replacement is compared with that once it is in sync.
+
+const (
+	committedFileName = ".firn_committed"
+	committedFormat   = "0 %d %d %d\n" // the version, then the fields of committedEnd
+)
+
+// committedEnd says how far a log was committed. The zero value claims nothing.
+type committedEnd struct {
+	highWatermark int64
+	// The records below epochEnd are committed, and have this leader epoch or an earlier one.
+	epochEnd int64
+	epoch    kafka.LeaderEpoch
+}
+
+// committedOf describes an open log, or an offline one if l is nil.
+func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
+	var saved savedState
+	if l != nil {
+		end := l.HighWatermark()
+		saved = savedState{
+			HighWatermark: end, FlushedOffset: end, FlushedEpoch: l.LatestEpoch(),
+			LogStartOffset: l.LogStartOffset(), LocalStart: l.LocalLogStartOffset(),
+		}
+	} else if data, err := m.env.store.Get(
+		keysOf(offline.TopicID, offline.TopicPartition.Partition).kind(checkpointKind),
+	); err == nil {
+		saved, _ = parseSavedState(data) // without one, nothing is known to be committed
+	}
+	start := max(saved.LogStartOffset, saved.LocalStart)
+	if saved.HighWatermark <= start {
+		return committedEnd{}
+	}
+	committed := committedEnd{highWatermark: saved.HighWatermark}
+	if saved.FlushedOffset > start && saved.FlushedEpoch != kafka.NoLeaderEpoch {
+		committed.epochEnd, committed.epoch = min(saved.HighWatermark, saved.FlushedOffset), saved.FlushedEpoch
+	}
+	return committed
+}
+
+// saveCommitted only warns of a failure, which must not keep the replica offline.
+func (m *Manager) saveCommitted(in *folder, c committedEnd) {
+	if c == (committedEnd{}) {
+		return
+	}
+	data := fmt.Appendf(nil, committedFormat, c.highWatermark, c.epochEnd, int32(c.epoch))
+	if err := vfs.WriteFileAtomic(m.env.fs, in.file(committedFileName), data); err != nil {
+		m.env.logger.Warn("failed to save the high watermark of a corrupt log", "directory", in.path(), "err", err)
+	}
+}
+
+// LacksReplaced reports whether a log lacks committed records of the corrupt log that it has replaced: it ends before
+// them, or a later leader has reused their offsets. It also returns true if it cannot read how far they went.
+func (m *Manager) LacksReplaced(l *Log) bool {
+	m.mu.Lock()
+	if len(m.damaged) == 0 {
+		m.mu.Unlock()
+		return false
+	}
+	name := asideName(l.topicPartition, l.id, damagedFolderSuffix)
+	dir := m.damaged[name]
+	m.mu.Unlock()
+	if dir == nil {
+		return false
+	}
+	var c committedEnd
+	data, err := vfs.ReadFile(m.env.fs, path.Join(dir.path, name, committedFileName))
+	if err == nil {
+		_, err = fmt.Sscanf(string(data), committedFormat, &c.highWatermark, &c.epochEnd, &c.epoch)
+	}
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return l.EndOffset() < c.highWatermark || c.epochEnd > l.LogStartOffset() && l.EpochAt(c.epochEnd-1) > c.epoch
+}
