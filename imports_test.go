@@ -277,7 +277,7 @@ var imports = []importRow{
 	{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
-			"tiering/checkpoint tiering/objectstore tiering/owner tiering/restore",
+			"tiering/checkpoint tiering/marker tiering/objectstore tiering/owner tiering/restore",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{

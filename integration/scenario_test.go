@@ -241,7 +241,8 @@ func (s *scenario) objects() []string {
 	s.t.Helper()
 	var keys []string
 	must(s.t, s.disks.Bucket.List(s.context(), "", "", func(info objectstore.ObjectInfo) error {
-		if !strings.Contains(info.Key, "/meta/") && !strings.HasSuffix(info.Key, "/claim") {
+		if !strings.Contains(info.Key, "/meta/") && !strings.Contains(info.Key, "/owner/") &&
+			!strings.HasSuffix(info.Key, "/claim") {
 			keys = append(keys, info.Key)
 		}
 		return nil

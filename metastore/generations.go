@@ -99,6 +99,9 @@ func (r *Recovery) Inherit(record command.BucketRecord) error {
 	if len(record.Generations)+len(record.Checkpoints) == 0 {
 		return nil
 	}
+	for _, checkpoint := range record.Checkpoints { // the survivor may have missed an earlier recovery
+		r.index = max(r.index, checkpoint.Index+indexJump)
+	}
 	return r.change(func(t *transition) error {
 		for _, generation := range record.Generations {
 			if err := t.takeGeneration(command.TakeGeneration(generation)); err != nil {

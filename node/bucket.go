@@ -61,6 +61,11 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		Notes: notes, SyncNotes: b.State.Flush, Shared: h.proof.Shared, Interval: b.Config.Tier.CheckpointInterval,
 		Now: b.Now, Moved: opened != nil && !reopen && !b.Restoring,
 		Replaced: func() bool { return store != nil && store.Replaced() },
+		Lost: func() {
+			if h.checkpoints != nil { // the writer starts with a checkpoint anyway
+				h.checkpoints.Request()
+			}
+		},
 		Passed: func() error {
 			if b.Restoring { // the restore may name the store by another URL than the node does
 				return nil

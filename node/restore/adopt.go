@@ -7,10 +7,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/owner"
 )
@@ -36,9 +40,6 @@ type AdoptReport struct {
 func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, options AdoptOptions) (
 	report *AdoptReport, err error,
 ) {
-	if !cfg.Tier.Enabled {
-		return nil, errors.New("remote.log.storage.system.enable is false: the node has no object store to adopt")
-	}
 	files := node.BaseOptions(cfg, deps)
 	files.Registerer = prometheus.NewRegistry() // these metrics are not served
 	parts := lifecycle.New(files.Logger)
@@ -62,17 +63,55 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	if report.Losses, err = adoption.Losses(ctx); err != nil {
 		return nil, fmt.Errorf("compare the object store with the metadata: %w", err)
 	}
-	if adoption.Stop == nil {
+	unmarked, err := lacksMarker(ctx, bucket, metadata.Image())
+	switch {
+	case err != nil:
+		return nil, err
+	case adoption.Stop != nil:
+		report.Cause, report.Evidence = adoption.Stop.Cause, adoption.Stop.Evidence
+	case unmarked:
+		report.Cause, report.Evidence = owner.WrongStore, "it lacks the marker by which nodes recognize a new URL"
+	default:
 		return report, nil
 	}
-	report.Cause, report.Evidence, report.Adopted = adoption.Stop.Cause, adoption.Stop.Evidence, options.Execute
-	if options.Execute {
-		err = adoption.Execute(ctx, node.WriterName(cfg.NodeID), files.Now())
+	if report.Adopted = options.Execute; !options.Execute {
+		return report, nil
+	}
+	err = adoption.Execute(ctx, node.WriterName(cfg.NodeID), files.Now())
+	if err == nil && unmarked {
+		err = marker.Put(ctx, bucket, metadata.Image().ClusterID)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return report, nil
+}
+
+func lacksMarker(ctx context.Context, bucket objectstore.Bucket, img *image.Image) (bool, error) {
+	if len(img.Voters) <= 1 && len(img.Brokers) <= 1 {
+		return false, nil
+	}
+	marked, err := marker.Exists(ctx, bucket, img.ClusterID)
+	return !marked, err
+}
+
+// inheritCheckpoints is for the recovery of a cluster without tiered storage, which still writes checkpoints. It does
+// not need its store, so a failure is only logged.
+func inheritCheckpoints(
+	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
+) {
+	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
+	var missed command.BucketRecord
+	if err == nil {
+		missed, err = owner.Inherit(ctx, bucket, left)
+	}
+	if err == nil {
+		err = left.Inherit(missed)
+	}
+	if err != nil {
+		node.BaseOptions(cfg, deps).Logger.Warn("failed to read the checkpoints in the object store; if health reports "+
+			"bucket_ahead afterwards, run `firn tier adopt`", "err", err)
+	}
 }
 
 // checkOwnBucket keeps a restore from taking over a cluster for a node that could not use the bucket.

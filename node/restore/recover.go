@@ -260,6 +260,7 @@ func findHistory(
 	lost []kafka.BrokerID,
 ) (*plan.Continued, error) {
 	if !cfg.Tier.Enabled {
+		inheritCheckpoints(ctx, parts, left, cfg, deps)
 		return &plan.Continued{}, nil
 	}
 	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)

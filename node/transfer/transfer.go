@@ -150,8 +150,9 @@ func checkBehind(ctx context.Context, from, to *objectstore.Store, cluster kafka
 	}
 	destination, err := checkpoint.NewestKey(ctx, to, cluster)
 	if err == nil && destination > source {
-		err = fmt.Errorf("%s has a newer checkpoint of this cluster than %s, so there is nothing to copy: start the node "+
-			"with firn.object.store set to the destination", to, from)
+		err = fmt.Errorf("%s has a newer checkpoint of this cluster than %s, so the node has moved already: start it "+
+			"with firn.object.store set to the destination; if `firn tier verify` finds objects missing there, copy only "+
+			"those, with the store's own tools", to, from)
 	}
 	return err
 }

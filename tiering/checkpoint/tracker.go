@@ -207,6 +207,14 @@ func (t *tracker) missing() uint64 {
 	return t.awaited
 }
 
+// request makes a checkpoint missing that is newer than all so far.
+func (t *tracker) request() {
+	t.mu.Lock()
+	t.awaited = max(t.awaited, t.covered+1)
+	t.mu.Unlock()
+	t.nudge()
+}
+
 // order has a checkpoint written that has everything up to an index, if there is none.
 func (t *tracker) order(index uint64) {
 	t.mu.Lock()

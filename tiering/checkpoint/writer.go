@@ -87,6 +87,9 @@ func (w *Writer) Await(ctx context.Context, topic kafka.TopicID) error {
 // Flush returns once there is a checkpoint of everything as it was when Flush was called, or later.
 func (w *Writer) Flush(ctx context.Context) error { return w.tracker.flush(ctx) }
 
+// Request asks for a new checkpoint without waiting for the interval, on any broker. It returns at once.
+func (w *Writer) Request() { w.tracker.request() }
+
 // HurryOffsets has this broker write the offsets of its groups without waiting for the interval. It returns at once.
 func (w *Writer) HurryOffsets() {
 	w.hurried.Store(true)
@@ -96,6 +99,8 @@ func (w *Writer) HurryOffsets() {
 const (
 	// retryMin is the first wait after a failure; it doubles up to the interval.
 	retryMin = time.Second
+	// stoppedPause is the longest time until a cluster notices that it owns the bucket again.
+	stoppedPause = time.Minute
 	// proposeTimeout ends the wait for the metastore. To record a checkpoint twice does no harm.
 	proposeTimeout = 30 * time.Second
 )
@@ -112,6 +117,7 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 			return
 		case errors.Is(err, ErrNotOwner):
 			w.stop(err)
+			wait = min(wait, stoppedPause)
 		case err != nil:
 			w.metrics.errors.Inc()
 			w.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to write checkpoint, retrying", "err", err)

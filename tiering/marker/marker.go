@@ -30,6 +30,21 @@ func keyOf(cluster kafka.UUID) string { return cluster.Hex() + "/marker" }
 // errNone says that a bucket has no marker of the cluster.
 var errNone = errors.New("it has no marker for this cluster")
 
+// Exists reports whether a bucket has the marker of a cluster.
+func Exists(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+	_, err := find(ctx, bucket, cluster)
+	if errors.Is(err, errNone) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Put makes a bucket the one that the nodes of a cluster accept.
+func Put(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) error {
+	_, err := put(ctx, bucket, cluster)
+	return err
+}
+
 // put returns the id of the marker in a bucket, which gets one if it has none. Of several that do so at once, one puts
 // it, and all return the same.
 func put(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (string, error) {

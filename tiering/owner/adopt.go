@@ -71,7 +71,7 @@ func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metad
 	}
 	// What the node has noted of earlier checks is not known here, so every doubt counts.
 	c := offline(bucket, metadata)
-	c.suspect, c.unproved = newestOf(record.Checkpoints), newestOf(record.Checkpoints)
+	c.moved, c.suspect, c.unproved = true, newestOf(record.Checkpoints), newestOf(record.Checkpoints)
 	c.suspect.Index = max(c.suspect.Index, 1)
 	v, err := c.check(ctx)
 	if err != nil {
@@ -115,7 +115,12 @@ func (c *checker) adopt(ctx context.Context, v *verdict, writer string, now time
 
 // giveUp carries out an adoption. It removes what a restore would prefer to this cluster's next checkpoint, and marks
 // the segments with which a restore would continue its logs. Every step can be repeated.
-func (c *checker) giveUp(ctx context.Context, v *verdict) error {
+func (c *checker) giveUp(ctx context.Context, v *verdict, now time.Time) error {
+	if !v.newest().ID.IsZero() { // a cluster without a checkpoint has uploaded nothing that could be missing
+		if err := writeAdoptedAt(ctx, c.bucket, c.cluster, now); err != nil {
+			return fmt.Errorf("record the adoption: %w", err)
+		}
+	}
 	if v.adoption.Adoption.Ahead {
 		if err := c.abandonSegments(ctx); err != nil {
 			return fmt.Errorf("mark the remote segments that were given up: %w", err)

@@ -22,7 +22,10 @@ func (g *Guard) Advance(ctx context.Context) error {
 		}
 	}
 	if v.adopted { // the adoption is the generation of this checkpoint
-		return g.checker.giveUp(ctx, v)
+		if err := g.startAdoption(ctx, v.adoption.number); err != nil {
+			return err
+		}
+		return g.checker.giveUp(ctx, v, g.options.Now())
 	}
 	if g.options.Metadata.Image().FeatureLevel(command.Feature) < command.Level9 {
 		return nil
@@ -43,6 +46,18 @@ func (g *Guard) Advance(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// startAdoption makes an adoption outlast a checkpoint of this node that reaches the bucket and is not recorded.
+func (g *Guard) startAdoption(ctx context.Context, number uint64) error {
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	g.checker.carrying = number
+	return g.saveNote()
 }
 
 func (g *Guard) take(ctx context.Context, v *verdict) (uint64, error) {

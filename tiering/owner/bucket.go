@@ -2,8 +2,12 @@ package owner
 
 import (
 	"context"
+	"errors"
 	"io"
+	"sync"
 
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -23,7 +27,26 @@ func (b guarded) Put(
 	if err := b.guard.Allow(ctx); err != nil {
 		return err
 	}
-	return b.Bucket.Put(ctx, key, body, size, options)
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { cancel(b.awaitStop(ctx)) })
+	err := b.Bucket.Put(ctx, key, body, size, options)
+	cancel(nil)
+	watcher.Wait()
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, checkpoint.ErrNotOwner) {
+		return cause
+	}
+	return err
+}
+
+// awaitStop returns the reason to end a slow upload, which could otherwise arrive after a successor's erasure.
+func (b guarded) awaitStop(ctx context.Context) error {
+	for retry.Sleep(ctx, maxValidity/2) == nil {
+		if err := b.guard.Allow(ctx); errors.Is(err, checkpoint.ErrNotOwner) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (b guarded) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, error) {

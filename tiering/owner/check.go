@@ -31,8 +31,11 @@ type checker struct {
 	catchUp func(context.Context) error
 	// suspect is a checkpoint that was beyond the log when it was first seen, or zero. The log may have passed it since.
 	suspect command.CheckpointID
-	// unproved is a checkpoint that does not vouch for the segments, or zero: the store is a copy, and they may have been
-	// uploaded after it.
+	// carrying is the number of the adoption that this node has started to carry out, or 0.
+	carrying uint64
+	// moved says that the store has another URL than the one that passed last, and may be an incomplete copy. unproved is
+	// then the newest checkpoint of that time: it does not vouch for the segments that were uploaded after it.
+	moved    bool
 	unproved command.CheckpointID
 	// missing is the segment by which the store was last found wrong, or "". That still counts when retention has removed
 	// it from the log, since the right store has it and must delete it.
@@ -99,7 +102,7 @@ func (c *checker) checkOnce(ctx context.Context) (*verdict, error) {
 		}
 		v = c.judge(e, now)
 	}
-	if v.stop != nil || v.adopted || !v.lost && (c.unproved != v.newest() || c.unproved.ID.IsZero()) {
+	if v.stop != nil || v.adopted || !v.lost && (!c.moved || c.unproved != v.newest()) {
 		return v, nil
 	}
 	v.stop, err = c.checkSegments(ctx, v)
@@ -124,9 +127,9 @@ func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 	switch {
 	case e.takenOver != nil:
 		v.stop = e.takenOver
-	case adopts && len(e.unclaimed) == 0 && isSubset(e.checkpointKeys(c.cluster), e.adoption.Adoption.Found):
+	case adopts && len(e.unclaimed) == 0 && (c.carrying == e.adoption.number || c.allFound(e, e.checkpoints)):
 		v.lost, v.adopted = true, true
-	case e.adoption != nil && !adopts && v.lost:
+	case e.adoption != nil && !adopts && v.lost && c.allFound(e, record.Checkpoints): // none is from after it
 		v.stop = stop(Ahead, "another copy of the metadata has adopted it: %s", e.adoption.origin())
 	case e.generation != nil && e.generation.standingIn(record.Generations) == foreign:
 		v.stop = stop(Ahead, "%s, which the metadata lacks", e.generation.origin())
@@ -147,43 +150,9 @@ func (c *checker) isBeyond(id command.CheckpointID) bool {
 	return id.Index > c.metadata.Image().Index || c.suspect != command.CheckpointID{} && id.Compare(c.suspect) >= 0
 }
 
-func isSubset(some, all []string) bool {
-	return !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
-}
-
-// checkSegments tells a lost checkpoint from a wrong store by each partition's newest remote segment.
-func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, error) {
-	newest, err := c.expected()
-	if err != nil || len(newest) == 0 {
-		return nil, err
-	}
-	if v.lost && v.generation != nil && v.generation.standingIn(v.record.Generations) == forgotten {
-		return stop(WrongStore, "%s, and nobody has written one since", v.generation.origin()), nil
-	}
-	missing, err := findMissing(ctx, c.bucket, newest)
-	if missing == "" || err != nil {
-		return nil, err
-	}
-	if _, err := c.current(ctx); err != nil {
-		return nil, err
-	}
-	if newest, err = c.expected(); err != nil {
-		return nil, err
-	}
-	if !slices.Contains(newest, missing) { // retention or a rewrite has removed it
-		return nil, errChanged
-	}
-	if c.missing = missing; v.lost {
-		return stop(WrongStore, "it lacks the latest checkpoint, and the remote segment %s", missing), nil
-	}
-	return stop(WrongStore, "it lacks the remote segment %s", missing), nil
-}
-
-// expected returns the objects that the right store has.
-func (c *checker) expected() ([]string, error) {
-	keys, err := c.newestObjects()
-	if c.missing != "" {
-		keys = append([]string{c.missing}, keys...)
-	}
-	return keys, err
+// allFound reports whether the bucket has none of some checkpoints that it did not have at its adoption.
+func (c *checker) allFound(e *evidence, checkpoints []command.CheckpointID) bool {
+	return !slices.ContainsFunc(checkpoints, func(id command.CheckpointID) bool {
+		return e.has(id) && !slices.Contains(e.adoption.Adoption.Found, checkpoint.KeyOf(c.cluster, id))
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -99,6 +100,25 @@ func (g *generation) create(ctx context.Context, bucket objectstore.Bucket, clus
 		return false, fmt.Errorf("write generation %d: %w", g.number, err)
 	}
 	return created, nil
+}
+
+// adoptedKey is that of an object with the time of the last adoption, in Unix milliseconds. It outlives the generation.
+func adoptedKey(cluster kafka.UUID) string { return generationPrefix(cluster) + "adopted" }
+
+func writeAdoptedAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, now time.Time) error {
+	text := fmt.Sprintf("%0*d", numberDigits, now.UnixMilli())
+	return bucket.Put(ctx, adoptedKey(cluster), strings.NewReader(text), numberDigits, objectstore.PutOptions{})
+}
+
+// readAdoptedAt returns 0 if there was no adoption, or if the object is corrupt.
+func readAdoptedAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (int64, error) {
+	data := make([]byte, numberDigits)
+	_, err := bucket.Get(ctx, adoptedKey(cluster), 0, data)
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return 0, fmt.Errorf("read the time of the last adoption: %w", err)
+	}
+	at, _ := strconv.ParseInt(string(data), 10, 64)
+	return at, nil
 }
 
 // origin says who has written the generation.

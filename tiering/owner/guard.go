@@ -43,6 +43,8 @@ type Options struct {
 	Moved bool
 	// Replaced reports whether an operator has declared the objects of a directory store lost.
 	Replaced func() bool
+	// Lost is called when the check starts to wait for a new checkpoint. It must not block.
+	Lost func()
 	// Passed is called when the bucket passes the check for the first time, or again after it has not.
 	Passed func() error
 	// Interval is the checkpoint interval. A result is valid that long, but at most maxValidity.
@@ -53,8 +55,14 @@ type Options struct {
 // maxValidity bounds for how long a cluster that has lost the bucket can still start writes.
 const maxValidity = time.Minute
 
-// suspectKey is the note with checker.suspect. Without it, repeated starts would let an old log pass that checkpoint.
-var suspectKey = []byte("ahead")
+// note is what a checker must remember through a restart. Without Suspect, repeated starts would let an old log pass
+// that checkpoint.
+type note struct {
+	Suspect  command.CheckpointID
+	Carrying uint64
+}
+
+var noteKey = []byte("owner")
 
 // Guard runs the ownership check of a node and keeps its result. It has no goroutine: the checkpoint writer checks once
 // an interval, and a write that finds the result outdated checks first.
@@ -82,10 +90,12 @@ func NewGuard(options Options) (*Guard, error) {
 		bucket: options.Bucket, cluster: options.Metadata.Image().ClusterID, metadata: options.Metadata,
 		catchUp: options.Quorum.WaitReady,
 	}}
-	noted, err := options.Notes.Get(suspectKey)
-	if err == nil && len(noted) > 0 {
-		err = json.Unmarshal(noted, &g.checker.suspect)
+	var noted note
+	data, err := options.Notes.Get(noteKey)
+	if err == nil && len(data) > 0 {
+		err = json.Unmarshal(data, &noted)
 	}
+	g.checker.suspect, g.checker.carrying = noted.Suspect, noted.Carrying
 	if err != nil {
 		return nil, fmt.Errorf("read the result of the last ownership check: %w", err)
 	}
@@ -94,7 +104,7 @@ func NewGuard(options Options) (*Guard, error) {
 		if err != nil {
 			return nil, err
 		}
-		g.checker.unproved = newestOf(record.Checkpoints)
+		g.checker.moved, g.checker.unproved = true, newestOf(record.Checkpoints)
 	}
 	return g, nil
 }
@@ -234,6 +244,9 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 		}
 	}
+	if v.stop == nil && v.lost && (before == nil || !before.lost || before.stop != nil) {
+		g.options.Lost()
+	}
 	switch {
 	case v.stop != nil:
 	case v.adopted && (before == nil || !before.adopted):
@@ -243,7 +256,7 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
 			"one; unless the store is new, check it with `firn tier verify`", "checkpoint", v.newest().ID.Hex())
 	case !v.lost && (before == nil || before.lost || before.stop != nil):
-		g.checker.unproved = command.CheckpointID{}
+		g.checker.moved = false
 		if err := g.options.Passed(); err != nil {
 			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 		}
@@ -257,9 +270,13 @@ func (g *Guard) suspect(id command.CheckpointID) error {
 		return nil
 	}
 	g.checker.suspect = id
-	note, err := json.Marshal(id)
+	return g.saveNote()
+}
+
+func (g *Guard) saveNote() error {
+	data, err := json.Marshal(note{g.checker.suspect, g.checker.carrying})
 	if err != nil {
 		return err
 	}
-	return errors.Join(g.options.Notes.Set(suspectKey, note), g.options.SyncNotes())
+	return errors.Join(g.options.Notes.Set(noteKey, data), g.options.SyncNotes())
 }

@@ -50,7 +50,7 @@ func newNode(t *testing.T, bucket objectstore.Bucket, cluster kafka.UUID, name s
 		Logger: slog.New(slog.DiscardHandler), Writer: name, Metadata: n, Quorum: n, Notes: n, Now: time.Now,
 		Bucket:    objectstore.NewFaulty(bucket, func(objectstore.Call, objectstore.Fault) { n.requests.Add(1) }),
 		SyncNotes: func() error { return nil }, Passed: func() error { return nil }, Interval: time.Minute,
-		Shared: func(*image.Image) bool { return true }, Replaced: func() bool { return false },
+		Shared: func(*image.Image) bool { return true }, Replaced: func() bool { return false }, Lost: func() {},
 	})
 	must(t, err)
 	return n

@@ -7,12 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/manifest"
-	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -32,21 +28,15 @@ type Range struct {
 	End       int64  `json:"end_offset"`
 }
 
-// manifestCacheBytes holds the parts of the manifest that is being walked.
-const manifestCacheBytes = 16 << 20
-
 // Losses compares the objects of every topic with its manifests.
 func (a *Adoption) Losses(ctx context.Context) (Losses, error) {
 	losses, c := Losses{Missing: []Range{}, Abandoned: []Range{}}, a.checker
 	if a.Stop == nil && !a.Pending {
 		return losses, nil
 	}
-	manifests := manifest.New(manifest.Options{
-		Source: c.metadata, Bucket: c.bucket, ClusterID: c.cluster, CacheBytes: manifestCacheBytes,
-	})
 	topics := ownTopics(c.metadata.Image())
 	for _, topic := range topics {
-		missing, err := c.missingRanges(ctx, manifests, topic)
+		missing, err := c.missingRanges(ctx, topic)
 		if err != nil {
 			return losses, err
 		}
@@ -67,78 +57,21 @@ func (a *Adoption) Losses(ctx context.Context) (Losses, error) {
 	return losses, nil
 }
 
-func (c *checker) missingRanges(ctx context.Context, manifests *manifest.Manifests, topic *image.Topic) (
-	missing []Range, err error,
-) {
-	if !topic.HasRemoteSegments() {
-		return nil, nil
-	}
-	present := map[kafka.UUID]bool{} // by upload id
-	for origin := range topic.Origin() + 1 {
-		prefix := segment.TopicPrefix(topic.OriginID(c.cluster, origin), topic.ID)
-		if err := c.bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
-			if key, err := segment.ParseKey(object.Key); err == nil {
-				present[key.UploadID] = true
-			}
-			return nil
-		}); err != nil {
-			return nil, err
-		}
-	}
-	for i, partition := range topic.Partitions {
-		if partition.Tier == nil {
-			continue
-		}
-		items, err := c.missingItems(ctx, manifests, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, present)
-		if err != nil {
-			return nil, err
-		}
+func (c *checker) missingRanges(ctx context.Context, topic *image.Topic) (missing []Range, err error) {
+	byPartition, err := c.missingItems(ctx, topic)
+	for i, items := range byPartition {
 		for _, item := range items {
-			next := Range{topic.Name, int32(i), max(item.BaseOffset, partition.Tier.Start), item.EndOffset}
+			s := item.Summary()
+			next := Range{topic.Name, int32(i), max(s.BaseOffset, topic.Partitions[i].Tier.Start), s.EndOffset}
 			if last := len(missing) - 1; last >= 0 && missing[last].Partition == next.Partition &&
 				missing[last].End >= next.Start {
-				missing[last].End = next.End
+				missing[last].End = max(missing[last].End, next.End)
 			} else {
 				missing = append(missing, next)
 			}
 		}
 	}
-	return missing, nil
-}
-
-// missingItems returns the items of a manifest whose objects are not present, in order. In a deleted topic it does not
-// open sealed parts.
-func (c *checker) missingItems(
-	ctx context.Context, manifests *manifest.Manifests, tp kafka.TopicIDPartition, present map[kafka.UUID]bool,
-) (missing []command.Summary, err error) {
-	note := func(item command.Item) {
-		if s := item.Summary(); !present[s.UploadID] {
-			missing = append(missing, s)
-		}
-	}
-	if _, deleted := c.metadata.Image().Deleted(tp.ID); deleted {
-		_, items, err := c.metadata.Items(tp)
-		for _, item := range items {
-			note(item)
-		}
-		return missing, err
-	}
-	tree, err := manifests.Get(ctx, tp)
-	if err != nil {
-		return nil, err
-	}
-	for item, err := range tree.Walk(ctx, tree.Start, tree.End) {
-		switch {
-		case err == nil:
-			note(item)
-		case !present[item.Summary().UploadID]: // it is already noted
-		case segment.IsCorrupt(err):
-			missing = append(missing, item.Summary())
-		default:
-			return nil, err
-		}
-	}
-	return missing, nil
+	return missing, err
 }
 
 // abandonedRanges also covers the topics that only the newest checkpoint has.

@@ -9,7 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -26,26 +28,170 @@ func ownTopics(img *image.Image) []*image.Topic {
 	return slices.DeleteFunc(topics, (*image.Topic).Attached)
 }
 
-// newestObjects returns the key of the last object in each partition's manifest.
-func (c *checker) newestObjects() (keys []string, err error) {
-	for _, topic := range ownTopics(c.metadata.Image()) {
-		for i, partition := range topic.Partitions {
-			if partition.Tier == nil || partition.Tier.Segments == 0 {
-				continue
-			}
-			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			_, items, err := c.metadata.Items(tp)
-			switch {
-			case errors.Is(err, kafka.UnknownTopicID): // it was deleted just now
-			case err != nil:
-				return nil, err
-			case len(items) > 0:
-				last := items[len(items)-1]
-				keys = append(keys, segment.KeyOfItem(topic.OriginID(c.cluster, last.Summary().Origin()), tp, last).String())
+// checkSegments tells a lost checkpoint from a wrong store by each partition's newest remote segment. A store with a new
+// URL and without the checkpoint may be the former one or an unfinished copy, so it must have all segments.
+func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, error) {
+	topics := ownTopics(c.metadata.Image())
+	if c.missing == "" && !slices.ContainsFunc(topics, (*image.Topic).HasRemoteSegments) {
+		return nil, nil
+	}
+	if v.lost && v.generation != nil && v.generation.standingIn(v.record.Generations) == forgotten {
+		return stop(WrongStore, "%s, and nobody has written one since", v.generation.origin()), nil
+	}
+	search := search{checker: c, whole: v.lost && c.moved}
+	var err error
+	if search.adoptedAt, err = readAdoptedAt(ctx, c.bucket, c.cluster); err != nil {
+		return nil, err
+	}
+	missing, err := search.find(ctx, topics)
+	if missing == "" || err != nil {
+		return nil, err
+	}
+	if _, err := c.current(ctx); err != nil {
+		return nil, err
+	}
+	if err := search.confirm(ctx, missing); err != nil {
+		return nil, err
+	}
+	if c.missing = missing; v.lost {
+		return stop(WrongStore, "it lacks the latest checkpoint, and the remote segment %s", missing), nil
+	}
+	return stop(WrongStore, "it lacks the remote segment %s", missing), nil
+}
+
+// search looks for an object that the right store has, and this one does not.
+type search struct {
+	*checker
+	whole bool // it covers all objects, and not only the newest of each partition
+	// adoptedAt is when the cluster last gave up missing objects, or 0. Records from before then prove nothing.
+	adoptedAt int64
+}
+
+func (s search) find(ctx context.Context, topics []*image.Topic) (string, error) {
+	keys, err := s.candidates(ctx, topics)
+	if err != nil {
+		return "", err
+	}
+	if s.missing != "" {
+		keys = append(keys, s.missing)
+	}
+	return findMissing(ctx, s.bucket, keys)
+}
+
+// confirm returns errChanged if retention or a rewrite has removed the object from its log.
+func (s search) confirm(ctx context.Context, missing string) error {
+	key, err := segment.ParseKey(missing)
+	if err != nil || missing == s.missing {
+		return err
+	}
+	keys, err := s.candidates(ctx, slices.DeleteFunc(ownTopics(s.metadata.Image()), func(topic *image.Topic) bool {
+		return topic.ID != key.Partition.ID
+	}))
+	if err == nil && !slices.Contains(keys, missing) {
+		return errChanged
+	}
+	return err
+}
+
+// candidates returns the keys of the objects that are worth a request each.
+func (s search) candidates(ctx context.Context, topics []*image.Topic) (keys []string, err error) {
+	pick := s.newestItems
+	if s.whole {
+		pick = s.missingItems
+	}
+	for _, topic := range topics {
+		byPartition, err := pick(ctx, topic)
+		if errors.Is(err, kafka.UnknownTopicID) { // it was deleted just now
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for i, items := range byPartition {
+			for _, item := range items {
+				if summary := item.Summary(); s.adoptedAt == 0 || summary.LastAppendedAt > s.adoptedAt {
+					tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+					keys = append(keys, segment.KeyOfItem(topic.OriginID(s.cluster, summary.Origin()), tp, item).String())
+				}
 			}
 		}
 	}
 	return keys, nil
+}
+
+// newestItems returns the last item of each partition's manifest.
+func (c *checker) newestItems(_ context.Context, topic *image.Topic) ([][]command.Item, error) {
+	newest := make([][]command.Item, len(topic.Partitions))
+	for i, partition := range topic.Partitions {
+		if partition.Tier == nil || partition.Tier.Segments == 0 {
+			continue
+		}
+		_, items, err := c.metadata.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+		if err != nil {
+			return nil, err
+		}
+		newest[i] = items[max(len(items)-1, 0):]
+	}
+	return newest, nil
+}
+
+// manifestCacheBytes holds the parts of the manifest that is being walked.
+const manifestCacheBytes = 16 << 20
+
+// missingItems lists a topic's objects, and returns the items of each partition's manifest that are not among them.
+func (c *checker) missingItems(ctx context.Context, topic *image.Topic) ([][]command.Item, error) {
+	if !topic.HasRemoteSegments() {
+		return nil, nil
+	}
+	present := map[kafka.UUID]bool{} // by upload id
+	for origin := range topic.Origin() + 1 {
+		prefix := segment.TopicPrefix(topic.OriginID(c.cluster, origin), topic.ID)
+		if err := c.bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
+			if key, err := segment.ParseKey(object.Key); err == nil {
+				present[key.UploadID] = true
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	manifests := manifest.New(manifest.Options{
+		Source: c.metadata, Bucket: c.bucket, ClusterID: c.cluster, CacheBytes: manifestCacheBytes,
+	})
+	missing := make([][]command.Item, len(topic.Partitions))
+	for i, partition := range topic.Partitions {
+		if partition.Tier == nil {
+			continue
+		}
+		items, err := c.allItems(ctx, manifests, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+		if err != nil {
+			return nil, err
+		}
+		missing[i] = slices.DeleteFunc(items, func(item command.Item) bool { return present[item.Summary().UploadID] })
+	}
+	return missing, nil
+}
+
+// allItems returns the items of a manifest in order. It does not open the sealed parts of a deleted topic.
+func (c *checker) allItems(ctx context.Context, manifests *manifest.Manifests, tp kafka.TopicIDPartition) (
+	items []command.Item, err error,
+) {
+	if _, deleted := c.metadata.Image().Deleted(tp.ID); deleted {
+		_, items, err = c.metadata.Items(tp)
+		return items, err
+	}
+	tree, err := manifests.Get(ctx, tp)
+	if err != nil {
+		return nil, err
+	}
+	for item, err := range tree.Walk(ctx, tree.Start, tree.End) {
+		switch {
+		case err == nil:
+			items = append(items, item)
+		case !errors.Is(err, objectstore.ErrNotFound) && !segment.IsCorrupt(err):
+			return nil, err
+		}
+	}
+	return items, nil
 }
 
 // missingError ends a search at the first object that does not exist.
