@@ -282,7 +282,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "node/transfer", may: "node/base node/config broker/storage tiering/checkpoint tiering/objectstore",
-		testsMay: "node",
+		testsMay: "node metastore/command",
 		never:    pebbleAndRaft + " " + buckets + " net os",
 	},
 	{packages: ".", may: "node node/config node/restore", testsMay: "broker/wire firntest"}, // the docs list the APIs
@@ -357,7 +357,7 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
-		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker",
+		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker node/restore node/transfer",
 	},
 }
 

@@ -309,9 +309,10 @@ func TestARecoveryWithTieredStorageSwitchedOff(t *testing.T) {
 
 func TestASlowUploadEndsWhenTheClusterIsTakenOver(t *testing.T) {
 	withOwner(t, command.Level9, func(c *cluster) {
-		await := c.holdUp(4, segmentPuts(), 20*time.Minute)
+		slow := objectstore.Rule{When: segmentPuts(), Then: objectstore.Over(objectstore.NewLink(1))}
+		c.members[4].bucket.SetRules(slow)
 		c.write("b=2")
-		await()
+		c.sleep(10 * time.Second)
 		segments := objects(c.t, c.bucket, segmentObject)
 		c.takeOverNode4()
 		c.sleep(time.Hour)

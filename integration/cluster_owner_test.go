@@ -364,3 +364,47 @@ func TestCreatingTheScratchFolderDeclaresADirectoryStoreLost(t *testing.T) {
 		}
 	})
 }
+
+// No checkpoint is written between the snapshot and the crash.
+func TestASnapshotThatLacksOnlyAnUploadDoesNotStart(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, c *cluster) {
+		c.restart(4)
+		c.sleep(time.Second)
+		snapshot := c.members[4].disks.Clone(loseNothing, c.random)
+		c.upload("b=2")
+		c.crash(loseAllUnsynced, 4)
+		current, unchanged := c.members[4].disks, c.expectUnchanged()
+		c.members[4].disks = snapshot
+		for range 2 { // the first attempt ends with a clean shutdown
+			c.startIsRefused("old disk snapshot", "the local log ends at offset 1")
+		}
+		report := c.adopt(4, restore.AdoptOptions{})
+		if want := []owner.Range{{Topic: "t", Start: 1, End: 2}}; !slices.Equal(report.Abandoned, want) {
+			t.Errorf("the dry run reports %+v", report)
+		}
+		unchanged()
+		c.members[4].disks = current
+		c.begin(4)
+		c.expectCommittedWords("on the current disk", "a=1 b=2")
+	})
+}
+
+func TestAnAdoptionListsOffsetsThatTheOtherRunHasFilledDifferently(t *testing.T) {
+	withOwner(t, command.Level9, func(c *cluster) {
+		snapshot := c.members[4].disks.Clone(loseNothing, c.random)
+		c.upload("b=2")
+		c.sleep(2 * time.Minute)
+		c.stop(4)
+		first := c.members[4].disks
+		c.members[4].disks = snapshot
+		c.adopt(4, restore.AdoptOptions{Execute: true})
+		c.begin(4)
+		c.upload("x=9")
+		c.stop(4)
+		c.members[4].disks = first
+		report := c.adopt(4, restore.AdoptOptions{})
+		if want := []owner.Range{{Topic: "t", Start: 1, End: 2}}; !slices.Equal(report.Abandoned, want) {
+			c.t.Errorf("the dry run reports %+v", report)
+		}
+	})
+}

@@ -60,6 +60,7 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		Logger: b.Logger, Writer: WriterName(b.Config.NodeID), Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta,
 		Notes: notes, SyncNotes: b.State.Flush, Shared: h.proof.Shared, Interval: b.Config.Tier.CheckpointInterval,
 		Now: b.Now, Moved: opened != nil && !reopen && !b.Restoring,
+		Crashed: b.Crashed, LogEnd: func(tp kafka.TopicPartition) (int64, bool) { return flushedEnd(b, tp) },
 		Replaced: func() bool { return store != nil && store.Replaced() },
 		Lost: func() {
 			if h.checkpoints != nil { // the writer starts with a checkpoint anyway
@@ -83,6 +84,16 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	h.bucket = h.guard.Bucket()
 	h.proof.Bucket = h.bucket
 	return bucket, checkAtStart(ctx, b, h.guard, store)
+}
+
+// flushedEnd returns the end of a single node's log. Under the policy os, an upload may have records that a power loss
+// has taken from the log.
+func flushedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {
+	log, err := b.Logs.Log(tp)
+	if err != nil || !isSingle(b.Meta.Image()) || b.Config.Log.FlushPolicy == config.FlushOS {
+		return 0, false
+	}
+	return log.EndOffset(), true
 }
 
 // startCheckTimeout is how long a single node waits for its first ownership check. An unreachable store must not keep

@@ -25,6 +25,8 @@ type Base struct {
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // of all parts
 	Disks *Disks        // nil on a node that nobody can join
+	// Crashed says that the logs were not closed cleanly.
+	Crashed bool
 	// leftIn is the broker epoch of the last stop if that was a clean one, else as in controller.Registration.
 	leftIn int64
 }
@@ -79,7 +81,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	if err != nil {
 		return err
 	}
-	b.Logs, b.leftIn = logs, loaded.LeftIn
+	b.Logs, b.leftIn, b.Crashed = logs, loaded.LeftIn, !loaded.Clean
 	if loaded.Truncated {
 		b.leftIn = controller.Truncated
 	} else if loaded.Torn {

@@ -66,7 +66,8 @@ type Report struct {
 func (s *Source) Copy(ctx context.Context, from, to *objectstore.Store, progress func(Report)) (Report, error) {
 	report := Report{Cluster: s.cluster.Hex(), Running: s.lock == nil}
 	if from.String() == to.String() {
-		return report, fmt.Errorf("%s is already this node's object store", to)
+		return report, fmt.Errorf("%s is already this node's object store: to copy into it, set firn.object.store to the "+
+			"former store for this command, or leave it unset for the default directory", to)
 	}
 	clusters, err := owned(ctx, from, s.cluster)
 	if err == nil {

@@ -122,6 +122,16 @@ func Abandon(ctx context.Context, bucket objectstore.Bucket, key segment.Key) er
 	return putObject(ctx, bucket, key.String()+abandonedSuffix, []byte("`firn tier adopt` has given up this segment.\n"))
 }
 
+// KeysBeyond lists the segments that begin at an edge or later, except for abandoned ones.
+func KeysBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]segment.Key, error) {
+	objects, err := listBeyond(ctx, bucket, edge)
+	keys := make([]segment.Key, len(objects))
+	for i, object := range objects {
+		keys[i] = object.key
+	}
+	return keys, err
+}
+
 // listBeyond lists the segments that begin at the edge or later, by offset; of one offset the best first.
 func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]found, error) {
 	var objects []found

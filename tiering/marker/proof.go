@@ -198,7 +198,8 @@ func (p *Proof) refuseLocal(img *image.Image) error {
 		if !tiered || topic.Attached() {
 			continue
 		}
-		return fmt.Errorf("node %d keeps the remote segments of tiered topics (such as %s) in a local directory: copy them "+
+		return fmt.Errorf("node %d has no firn.object.store: set it if it was forgotten; otherwise the node keeps the "+
+			"remote segments of tiered topics (such as %s) in a local directory: copy them "+
 			"with `firn tier copy --to URL` to an object store that all nodes can reach, and set firn.object.store to that "+
 			"URL on every node: %w", p.NodeID, topic.Name, kafka.PolicyViolation)
 	}

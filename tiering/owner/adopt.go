@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -73,6 +74,7 @@ func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metad
 	c := offline(bucket, metadata)
 	c.moved, c.suspect, c.unproved = true, newestOf(record.Checkpoints), newestOf(record.Checkpoints)
 	c.suspect.Index = max(c.suspect.Index, 1)
+	c.logEnds = logEndsOf(metadata.Image(), func(kafka.TopicPartition) (int64, bool) { return 0, true })
 	v, err := c.check(ctx)
 	if err != nil {
 		return nil, err
@@ -146,8 +148,10 @@ func (c *checker) abandonSegments(ctx context.Context) error {
 	group.SetLimit(workers)
 	var err error
 	for _, topic := range ownTopics(c.metadata.Image()) {
-		if err = c.listBeyond(ctx, topic, func(key segment.Key) {
-			group.Go(func() error { return checkpoint.Abandon(ctx, c.bucket, key) })
+		if err = c.listSegments(ctx, topic, func(key segment.Key) {
+			if key.EndOffset > tierOf(topic, key.Partition.Partition).End {
+				group.Go(func() error { return checkpoint.Abandon(ctx, c.bucket, key) })
+			}
 		}); err != nil {
 			break
 		}
@@ -155,20 +159,20 @@ func (c *checker) abandonSegments(ctx context.Context) error {
 	return errors.Join(group.Wait(), err)
 }
 
-// listBeyond visits the segments of a topic that the cluster has written past the remote ends in the metadata.
-func (c *checker) listBeyond(ctx context.Context, topic *image.Topic, visit func(segment.Key)) error {
+// listSegments visits the segments of a topic under the cluster's own id, in the order of their offsets.
+func (c *checker) listSegments(ctx context.Context, topic *image.Topic, visit func(segment.Key)) error {
 	return c.bucket.List(ctx, segment.TopicPrefix(c.cluster, topic.ID), "", func(object objectstore.ObjectInfo) error {
-		key, err := segment.ParseKey(object.Key)
-		if err == nil && key.Kind == segment.KindSegment && key.EndOffset > remoteEnd(topic, key.Partition.Partition) {
+		if key, err := segment.ParseKey(object.Key); err == nil && key.Kind == segment.KindSegment {
 			visit(key)
 		}
 		return nil
 	})
 }
 
-func remoteEnd(topic *image.Topic, partition int32) int64 {
+// tierOf returns an empty state for a partition that the metadata lacks, or that was never tiered.
+func tierOf(topic *image.Topic, partition int32) image.TierState {
 	if int(partition) >= len(topic.Partitions) || topic.Partitions[partition].Tier == nil {
-		return 0
+		return image.TierState{}
 	}
-	return topic.Partitions[partition].Tier.End
+	return *topic.Partitions[partition].Tier
 }

@@ -37,6 +37,8 @@ type checker struct {
 	// then the newest checkpoint of that time: it does not vouch for the segments that were uploaded after it.
 	moved    bool
 	unproved command.CheckpointID
+	// logEnds are those of a single node at its start after a crash, until a check has passed. Otherwise it is nil.
+	logEnds map[kafka.TopicIDPartition]int64
 	// missing is the segment by which the store was last found wrong, or "". That still counts when retention has removed
 	// it from the log, since the right store has it and must delete it.
 	missing string
@@ -102,10 +104,12 @@ func (c *checker) checkOnce(ctx context.Context) (*verdict, error) {
 		}
 		v = c.judge(e, now)
 	}
-	if v.stop != nil || v.adopted || !v.lost && (!c.moved || c.unproved != v.newest()) {
-		return v, nil
+	if v.stop == nil && !v.adopted && (v.lost || c.moved && c.unproved == v.newest()) {
+		v.stop, err = c.checkSegments(ctx, v)
 	}
-	v.stop, err = c.checkSegments(ctx, v)
+	if err == nil && v.stop == nil && !v.adopted && c.logEnds != nil {
+		v.stop, err = c.checkUploads(ctx)
+	}
 	return v, err
 }
 

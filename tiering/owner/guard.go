@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -41,6 +42,10 @@ type Options struct {
 	Shared func(*image.Image) bool
 	// Moved says that the store has another URL than the one that passed the check last.
 	Moved bool
+	// Crashed says that the node was not shut down cleanly, which is how a snapshot of its running disk looks.
+	Crashed bool
+	// LogEnd returns the end of a local log, if that must have every record that the node has uploaded.
+	LogEnd func(kafka.TopicPartition) (end int64, known bool)
 	// Replaced reports whether an operator has declared the objects of a directory store lost.
 	Replaced func() bool
 	// Lost is called when the check starts to wait for a new checkpoint. It must not block.
@@ -60,6 +65,7 @@ const maxValidity = time.Minute
 type note struct {
 	Suspect  command.CheckpointID
 	Carrying uint64
+	Crashed  bool // no check has passed since
 }
 
 var noteKey = []byte("owner")
@@ -98,6 +104,14 @@ func NewGuard(options Options) (*Guard, error) {
 	g.checker.suspect, g.checker.carrying = noted.Suspect, noted.Carrying
 	if err != nil {
 		return nil, fmt.Errorf("read the result of the last ownership check: %w", err)
+	}
+	if options.Crashed || noted.Crashed {
+		g.checker.logEnds = logEndsOf(options.Metadata.Image(), options.LogEnd)
+	}
+	if len(g.checker.logEnds) == 0 {
+		g.checker.logEnds = nil
+	} else if err := g.saveNote(); err != nil {
+		options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 	}
 	if options.Moved {
 		record, err := options.Metadata.BucketRecord()
@@ -239,16 +253,14 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.beyond != (command.CheckpointID{}) && g.checker.suspect == (command.CheckpointID{}) || v.stop == nil {
-		if err := g.suspect(v.beyond); err != nil {
-			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
-		}
+	if err := g.remember(v); err != nil {
+		g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 	}
 	if v.stop == nil && v.lost && (before == nil || !before.lost || before.stop != nil) {
 		g.options.Lost()
 	}
 	switch {
-	case v.stop != nil:
+	case v.stop != nil, v.adopted && v.newest().ID.IsZero(): // the latter is a restore that was repeated
 	case v.adopted && (before == nil || !before.adopted):
 		g.options.Logger.Warn("adopting the object store as an operator has requested; `firn tier verify` lists the " +
 			"remote segments that it lacks")
@@ -264,17 +276,25 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	return v, nil
 }
 
-// suspect sets checker.suspect durably.
-func (g *Guard) suspect(id command.CheckpointID) error {
-	if g.checker.suspect == id {
+// remember keeps the first checkpoint that was beyond the log, and forgets all doubts once a check passes.
+func (g *Guard) remember(v *verdict) error {
+	c, before := &g.checker, g.checker.note()
+	switch {
+	case v.stop == nil:
+		c.suspect, c.logEnds = command.CheckpointID{}, nil
+	case c.suspect == command.CheckpointID{}:
+		c.suspect = v.beyond
+	}
+	if c.note() == before {
 		return nil
 	}
-	g.checker.suspect = id
 	return g.saveNote()
 }
 
+func (c *checker) note() note { return note{c.suspect, c.carrying, c.logEnds != nil} }
+
 func (g *Guard) saveNote() error {
-	data, err := json.Marshal(note{g.checker.suspect, g.checker.carrying})
+	data, err := json.Marshal(g.checker.note())
 	if err != nil {
 		return err
 	}

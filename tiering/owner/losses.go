@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/segment"
@@ -16,7 +17,7 @@ import (
 type Losses struct {
 	// Missing are the offsets whose remote segments the metadata lists and the bucket lacks.
 	Missing []Range `json:"missing"`
-	// Abandoned are the offsets that another copy of the cluster has uploaded.
+	// Abandoned are the offsets that another copy of the cluster has uploaded. It may have merely rewritten some.
 	Abandoned []Range `json:"abandoned"`
 }
 
@@ -77,30 +78,63 @@ func (c *checker) missingRanges(ctx context.Context, topic *image.Topic) (missin
 // abandonedRanges also covers the topics that only the newest checkpoint has.
 func (c *checker) abandonedRanges(ctx context.Context, topics []*image.Topic) (abandoned []Range, err error) {
 	newest, err := checkpoint.Read(ctx, c.bucket, c.cluster)
-	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
+	if errors.Is(err, checkpoint.ErrNone) {
+		newest, err = &checkpoint.Checkpoint{}, nil
+	}
+	if err != nil {
 		return nil, err
 	}
-	if err == nil {
-		for _, topic := range newest.Topics {
-			if !slices.ContainsFunc(topics, func(own *image.Topic) bool { return own.ID == topic.ID }) {
-				topics = append(topics, &image.Topic{ID: topic.ID, Name: topic.Name})
+	theirs := map[kafka.UUID]bool{} // by upload id
+	for _, topic := range newest.Topics {
+		if !slices.ContainsFunc(topics, func(own *image.Topic) bool { return own.ID == topic.ID }) {
+			topics = append(topics, &image.Topic{ID: topic.ID, Name: topic.Name})
+		}
+		for _, partition := range topic.Partitions {
+			for _, item := range partition.Items {
+				theirs[item.Summary().UploadID] = true
 			}
 		}
 	}
 	for _, topic := range topics {
-		byPartition := map[int32]Range{}
-		if err := c.listBeyond(ctx, topic, func(key segment.Key) {
-			partition := key.Partition.Partition
-			found, known := byPartition[partition]
-			if !known { // the listing is in the order of offsets
-				found = Range{Topic: topic.Name, Partition: partition, Start: max(key.BaseOffset, remoteEnd(topic, partition))}
-			}
-			found.End = max(found.End, key.EndOffset)
-			byPartition[partition] = found
-		}); err != nil {
+		ranges, err := c.foreignRanges(ctx, topic, theirs)
+		if err != nil {
 			return nil, err
 		}
-		abandoned = slices.AppendSeq(abandoned, maps.Values(byPartition))
+		abandoned = append(abandoned, ranges...)
 	}
 	return abandoned, nil
+}
+
+// foreignRanges returns the span of each partition's segments that are not in its manifest and cannot be its garbage.
+func (c *checker) foreignRanges(ctx context.Context, topic *image.Topic, theirs map[kafka.UUID]bool) ([]Range, error) {
+	own, lastEpochs, manifests := map[kafka.UUID]bool{}, map[int32]kafka.LeaderEpoch{}, c.manifests()
+	for i, partition := range topic.Partitions {
+		if partition.Tier == nil {
+			continue
+		}
+		items, err := c.allItems(ctx, manifests, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range items {
+			s := item.Summary()
+			own[s.UploadID], lastEpochs[int32(i)] = true, max(lastEpochs[int32(i)], s.LeaderEpoch)
+		}
+	}
+	byPartition := map[int32]Range{}
+	err := c.listSegments(ctx, topic, func(key segment.Key) {
+		partition := key.Partition.Partition
+		tier := tierOf(topic, partition)
+		isForeign := key.EndOffset > tier.End || key.LeaderEpoch > lastEpochs[partition] || theirs[key.UploadID]
+		if own[key.UploadID] || !isForeign || key.EndOffset <= tier.Start {
+			return
+		}
+		found, known := byPartition[partition]
+		if !known {
+			found = Range{Topic: topic.Name, Partition: partition, Start: max(key.BaseOffset, tier.Start)}
+		}
+		found.End = max(found.End, key.EndOffset)
+		byPartition[partition] = found
+	})
+	return slices.Collect(maps.Values(byPartition)), err
 }

@@ -137,6 +137,12 @@ func (c *checker) newestItems(_ context.Context, topic *image.Topic) ([][]comman
 // manifestCacheBytes holds the parts of the manifest that is being walked.
 const manifestCacheBytes = 16 << 20
 
+func (c *checker) manifests() *manifest.Manifests {
+	return manifest.New(manifest.Options{
+		Source: c.metadata, Bucket: c.bucket, ClusterID: c.cluster, CacheBytes: manifestCacheBytes,
+	})
+}
+
 // missingItems lists a topic's objects, and returns the items of each partition's manifest that are not among them.
 func (c *checker) missingItems(ctx context.Context, topic *image.Topic) ([][]command.Item, error) {
 	if !topic.HasRemoteSegments() {
@@ -154,10 +160,7 @@ func (c *checker) missingItems(ctx context.Context, topic *image.Topic) ([][]com
 			return nil, err
 		}
 	}
-	manifests := manifest.New(manifest.Options{
-		Source: c.metadata, Bucket: c.bucket, ClusterID: c.cluster, CacheBytes: manifestCacheBytes,
-	})
-	missing := make([][]command.Item, len(topic.Partitions))
+	missing, manifests := make([][]command.Item, len(topic.Partitions)), c.manifests()
 	for i, partition := range topic.Partitions {
 		if partition.Tier == nil {
 			continue

@@ -33,8 +33,8 @@ func (e *StopError) Error() string {
 	switch e.Cause {
 	case WrongStore:
 		return "the object store is not the one that this cluster has used, or is an incomplete copy of it (" +
-			e.Evidence + "): set firn.object.store to the right URL, or finish the copy with `firn tier copy`; if the " +
-			"objects are permanently lost, see `firn tier adopt --help`"
+			e.Evidence + "): set firn.object.store to the right URL, or finish the copy by running `firn tier copy` with " +
+			"the former store's settings; if the objects are permanently lost, see `firn tier adopt --help`"
 	case Ahead:
 		return "the bucket is ahead of this node, which runs from an old disk snapshot or is a clone (" + e.Evidence +
 			"): start the node on its current disk or, if that is lost, run `firn restore` with empty directories; to " +

@@ -167,6 +167,8 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	for _, refused := range r.NotCommitted {
 		fmt.Fprintf(w, "Not committed: %s.\n", refused)
 	}
+	fmt.Fprintln(w, "\nA restore, even of one topic, takes over the whole old cluster: if that still runs, it stops "+
+		"uploading.")
 	if !r.DryRun {
 		fmt.Fprintf(w, "\nCreated cluster %s in %.1f s: start it with `firn serve` and the same settings.\n",
 			r.Cluster, r.Seconds)

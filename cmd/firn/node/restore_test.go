@@ -50,6 +50,8 @@ again. To rewind them, restore with --rewind-groups complete, or with a later ti
 that end earlier were idle.
 Not committed: g: has members.
 
+A restore, even of one topic, takes over the whole old cluster: if that still runs, it stops uploading.
+
 Created cluster bb in 1.2 s: start it with ` + "`firn serve`" + ` and the same settings.
 `
 	if out.String() != want {

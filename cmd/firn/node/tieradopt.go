@@ -64,8 +64,8 @@ func (r *adoptResult) WriteText(w io.Writer) error {
 		"retention has deleted them:", r.Missing); err != nil {
 		return err
 	}
-	if err := writeRanges(w, "These offsets were uploaded later. Their records are given up, and new records may get "+
-		"the same offsets:", r.Abandoned); err != nil {
+	if err := writeRanges(w, "The store has these offsets from another run of the cluster. Its records there are given "+
+		"up, except for those that this node has too:", r.Abandoned); err != nil {
 		return err
 	}
 	next := "Nothing was changed. To give this up, run the command again with --execute."
