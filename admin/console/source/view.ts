@@ -971,6 +971,19 @@ export type TierEntry = {
   max_timestamp: number;
 };
 
+export type TierDrop = {
+  topic: string;
+  dry_run: boolean;
+  partitions: TierDropPartition[];
+};
+
+export type TierDropPartition = {
+  partition: number;
+  from: number;
+  to: number;
+  error?: string;
+};
+
 export type Error = {
   error: string;
 };
