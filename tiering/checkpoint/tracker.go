@@ -12,7 +12,8 @@ import (
 
 // tracker knows what has changed since the last checkpoint, and who waits for the next one.
 type tracker struct {
-	wake chan struct{} // has room for one: somebody waits
+	wake    chan struct{} // has room for one: somebody waits
+	started chan struct{} // closed once image is the cluster's
 
 	mu    sync.Mutex               // guards the fields below
 	image *image.Image             // as of the last change
@@ -33,7 +34,7 @@ type tracker struct {
 
 func newTracker() *tracker {
 	return &tracker{
-		wake: make(chan struct{}, 1), image: image.Empty(), dirty: map[shardID]struct{}{},
+		wake: make(chan struct{}, 1), started: make(chan struct{}), image: image.Empty(), dirty: map[shardID]struct{}{},
 		needs: map[kafka.TopicID]uint64{}, reported: map[uint32]report{}, changed: make(chan struct{}),
 	}
 }
@@ -46,6 +47,11 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 	t.image = img
 	if delta.Reset {
 		t.all, t.needsAll = true, img.Index
+		select {
+		case <-t.started:
+		default:
+			close(t.started)
+		}
 		return false
 	}
 	for _, topic := range delta.TopicsCreated {

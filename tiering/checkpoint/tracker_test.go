@@ -1,7 +1,11 @@
 package checkpoint
 
 import (
+	"context"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -41,4 +45,30 @@ func TestAWriterIsNotWokenByItsOwnQuestion(t *testing.T) {
 			t.Errorf("a question of broker %d wakes the writer of broker 1: %t", from, woken)
 		}
 	}
+}
+
+// The metastore calls a new watcher from its own goroutine, which may be waiting for a disk.
+func TestNoCheckpointIsWrittenBeforeTheWriterHasTheMetadata(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.createTopic(0x20, "events", 1)
+		w.begin()
+		w.end()
+		writer := NewWriter(w.writer.options)
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		running.Go(func() { writer.Run(ctx, nil) })
+		written := len(w.keys(rootPrefix(ours)))
+		time.Sleep(2 * w.interval)
+		if got := len(w.read().Topics); got != 1 {
+			t.Fatalf("the newest checkpoint has %d topics", got)
+		}
+		img := w.meta.Image()
+		writer.Apply(img, image.Delta{Index: img.Index, Reset: true})
+		synctest.Wait()
+		if got := len(w.keys(rootPrefix(ours))); got != written+1 || len(w.read().Topics) != 1 {
+			t.Errorf("%d checkpoints have become %d", written, got)
+		}
+	})
 }

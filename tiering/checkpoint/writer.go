@@ -108,6 +108,11 @@ const (
 // Run writes checkpoints until ctx ends. If journals is nil there are no groups.
 func (w *Writer) Run(ctx context.Context, journals Journals) {
 	w.journals = journals
+	select {
+	case <-w.tracker.started: // before the first Apply, a checkpoint would describe an empty cluster
+	case <-ctx.Done():
+		return
+	}
 	backoff := retry.Backoff{Min: retryMin, Max: w.options.Interval}
 	for {
 		err := w.round(ctx)
