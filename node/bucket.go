@@ -86,6 +86,8 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	return bucket, checkAtStart(ctx, b, h.guard, store)
 }
 
+func (h *history) disowned() bool { return h.guard.Stopped() != nil }
+
 // flushedEnd returns the end of a single node's log. Under the policy os, an upload may have records that a power loss
 // has taken from the log.
 func flushedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {

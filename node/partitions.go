@@ -106,7 +106,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	h.tier.SetCommits(p.coordinators.Commits)
 	looked := &upkeep.Partitions{
 		Image: b.Meta.Image, Logs: b.Logs, Replicas: p.replicas, Manifests: h.tier.Manifests(), Rewriter: h.rewriter,
-		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: func() bool { return h.guard.Stopped() != nil },
+		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: h.disowned,
 	}
 	p.upkeep = looked
 	p.retention = retention.New(retention.Options{

@@ -176,7 +176,8 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 	tier := deleted.Topic.Partitions[id.Partition].Tier
 	last.Diverges = deleted.Uploads[id.Partition].Unsure && log.EndOffset() > tier.End &&
 		log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch())
-	if !last.Diverges { // otherwise the next attempt needs the same batches for its comparison
+	// The next attempt needs the batches of a diverging log for its comparison. A wrong store may lack the segments.
+	if !last.Diverges && (m.options.Disowned == nil || !m.options.Disowned()) {
 		if _, err := log.MoveLocalStart(tier.End, "topic deleted"); err != nil {
 			return err
 		}

@@ -53,6 +53,8 @@ type Options struct {
 	// Reserved lists the upload ids of a partition that are not committed yet; metastore.Store knows.
 	Reserved func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Claim    gc.Claim // asked before something is deleted; nil: nobody can take the bucket over
+	// Disowned reports whether the bucket has failed the ownership check. Nil: it never does.
+	Disowned func() bool
 	// Reign confirms that this node is still the controller; metastore.Store does. Nil: the node is alone.
 	Reign  func() (term uint64, err error)
 	Logs   Logs
