@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -83,12 +85,25 @@ func damagedObjects(a *actor) {
 			}
 		}
 		a.tracef("%d of %d objects are corrupt or missing", len(drawn), len(entries))
+		a.faults.damagedObjects.Store(&drawn)
 		damage.Store(&drawn)
 		defer damage.Store(&objectDamage{})
 		for _, p := range a.allPartitions() {
 			a.readPastDamage(p)
 		}
 		a.expectFindings(drawn, a.verifyBucket(damagedBucket{a.bucket, damage}, verify.Data))
+	})
+}
+
+// namesDamagedObject reports whether a log line is about one of the objects that damagedObjects has drawn.
+func namesDamagedObject(a *actor, _ *node, record slog.Record) bool {
+	damage := a.faults.damagedObjects.Load()
+	if damage == nil {
+		return false
+	}
+	line := fmt.Sprint(slices.Collect(record.Attrs))
+	return slices.ContainsFunc(slices.Collect(maps.Keys(*damage)), func(key string) bool {
+		return strings.Contains(line, key)
 	})
 }
 

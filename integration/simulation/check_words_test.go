@@ -27,15 +27,17 @@ func alarms() []alarm {
 		{"segment indexes do not match the segment", diskHarmed},
 		{"log went offline", diskHarmed},
 		{"failed to open log", diskHarmed},
-		{"failed to compact log", diskHarmed},
+		{"failed to compact log", func(a *actor, n *node, record slog.Record) bool {
+			return diskHarmed(a, n, record) || namesDamagedObject(a, n, record)
+		}},
 		{"pebble found corrupt data", nil},
 		{"nodes have different metadata", nil},
 		{"topic settings are no longer valid", nil},
 		{"failed to read a checkpoint in the bucket", nil},
 		{"stopped uploading to tiered storage and deleting from it", nil},
-		{"remote segment is corrupt or missing", nil},
-		{"bucket verification found a problem", func(a *actor, _ *node, record slog.Record) bool {
-			return attribute(record, "finding") == "unknown" && a.observer.wasReset()
+		{"remote segment is corrupt or missing", namesDamagedObject},
+		{"bucket verification found a problem", func(a *actor, n *node, record slog.Record) bool {
+			return attribute(record, "finding") == "unknown" && a.observer.wasReset() || namesDamagedObject(a, n, record)
 		}},
 	}
 }

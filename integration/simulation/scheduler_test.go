@@ -16,7 +16,8 @@ type scheduler struct {
 	permanence float64
 	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
 	replicasMoved  atomic.Bool
-	checkpointLost atomic.Bool // the newest checkpoint was deleted, and has no successor yet
+	checkpointLost atomic.Bool                  // the newest checkpoint was deleted, and has no successor yet
+	damagedObjects atomic.Pointer[objectDamage] // nil until some are drawn
 	// tieredAgain has the names of the topics for which a quorum recovery has enabled tiered storage.
 	tieredAgain sync.Map
 	aftershocks atomic.Bool // they have been scheduled
