@@ -112,15 +112,27 @@ func TestALeaderThatAcceptsNoNewConnectionsIsRemoved(t *testing.T) {
 	})
 }
 
+// onLine is a log that calls a function for each line.
+type onLine func(string)
+
+func (call onLine) Write(line []byte) (int, error) {
+	call(string(line))
+	return len(line), nil
+}
+
 // The other voter cannot take over, so the leader demotes itself, and is cut off before it has replicated that.
 func TestTheLeaderOfTwoVotersIsRemovedDespiteTwoFaults(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			inCluster(t, 2, func(t *testing.T, c *cluster) {
-				var changes atomic.Int32
-				log := onDemotion(func() {
-					if changes.Add(1) == 2 {
+				var healed atomic.Bool
+				log := onLine(func(line string) {
+					switch {
+					case healed.Load() || !strings.Contains(line, "change=demote"):
+					case strings.Contains(line, "it is not a configured voter"):
 						c.cut(1, 2)
+					case strings.Contains(line, raft.ErrNotLeader.Error()): // the other's election has deposed it first
+						c.heal(1, 2)
 					}
 				})
 				for id := range kafka.BrokerID(2) {
@@ -136,7 +148,7 @@ func TestTheLeaderOfTwoVotersIsRemovedDespiteTwoFaults(t *testing.T) {
 				if c.votes(removed) != 1 || c.votes(3-removed) != 2 {
 					t.Fatalf("the removed node has %d voters, the other one %d", c.votes(removed), c.votes(3-removed))
 				}
-				if restarts {
+				if healed.Store(true); restarts {
 					c.crash(removed)
 					c.start(removed)
 				}
