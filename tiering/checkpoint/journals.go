@@ -183,6 +183,9 @@ func (w *Writer) listed(ctx context.Context) (map[shardID]shardRef, error) {
 	if w.followed == (command.CheckpointID{}) {
 		return nil, nil
 	}
+	if w.followedRoot != nil && w.followedRoot.id() == w.followed {
+		return w.followedRoot.refs(), nil
+	}
 	root, err := readRoot(ctx, w.options.Bucket, w.options.ClusterID, w.followedObject)
 	if errors.Is(err, errRemoved) { // this broker's metadata is behind
 		return nil, nil
@@ -195,5 +198,6 @@ func (w *Writer) listed(ctx context.Context) (map[shardID]shardRef, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the latest checkpoint: %w", err)
 	}
+	w.followedRoot = root
 	return root.refs(), nil
 }

@@ -41,6 +41,7 @@ type Writer struct {
 	// followed is the newest checkpoint of another controller that was found in the bucket.
 	followed       command.CheckpointID
 	followedObject objectstore.ObjectInfo
+	followedRoot   *Root               // the one that was read last
 	offsetsAt      time.Time           // when the journals that this broker coordinates were looked at
 	reported       map[shardID]report  // what it has written of them that no checkpoint has named yet
 	unheard        []report            // what the controller has to be told
