@@ -49,12 +49,8 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 		return t.setNextProducerID(cmd)
 	case command.AlterVoters:
 		return nil, t.alterVoters(cmd)
-	case command.AlterACLs:
-		return nil, t.alterACLs(cmd)
-	case command.AlterCredentials:
-		return nil, t.alterCredentials(cmd)
-	case command.AlterQuotas:
-		return nil, t.alterQuotas(cmd)
+	case command.AlterACLs, command.AlterCredentials, command.AlterQuotas:
+		return nil, t.applyAccess(cmd)
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
 		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
 		return t.applyDecision(cmd)
@@ -64,10 +60,24 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 		return t.applyLink(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
+	case command.RecordLogStart:
+		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:
 		return nil, nil // see digestingMachine
 	default:
 		return t.applyTier(cmd)
+	}
+}
+
+// applyAccess runs a command about ACLs, credentials or quotas.
+func (t *transition) applyAccess(cmd command.Command) (refusal error) {
+	switch cmd := cmd.(type) {
+	case command.AlterACLs:
+		return t.alterACLs(cmd)
+	case command.AlterCredentials:
+		return t.alterCredentials(cmd)
+	default:
+		return t.alterQuotas(cmd.(command.AlterQuotas))
 	}
 }
 
@@ -89,8 +99,6 @@ func (t *transition) applyTier(cmd command.Command) (result any, refusal error) 
 	case command.HideRecords, command.ExpireHidden, command.ShowRecords, command.DropRecords, command.ClampHidden,
 		command.DelayCleaner:
 		return t.applyHidden(cmd)
-	case command.RecordLogStart:
-		return nil, t.recordLogStart(cmd)
 	case command.TierCleaned:
 		return t.tierCleaned(cmd)
 	case command.Seal:

@@ -102,8 +102,8 @@ func flushedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {
 // it from starting; it writes nothing there until a later check has passed.
 const startCheckTimeout = 3 * time.Second
 
-// checkAtStart keeps a single node from starting with a wrong store, or from outdated disks. After a takeover it starts,
-// because it may have records that the restore lacks.
+// checkAtStart keeps a single node from starting with a wrong store, or from outdated disks. After a takeover it
+// starts, because it may have records that the restore lacks.
 func checkAtStart(ctx context.Context, b *base.Base, guard *owner.Guard, store *objectstore.Store) error {
 	if !isSingle(b.Meta.Image()) {
 		return nil

@@ -117,8 +117,9 @@ func (d *Drop) ask(ctx context.Context, topic *image.Topic, dryRun bool) []view.
 		case p.Leader == kafka.NoBroker:
 			all = append(all, view.TierDropPartition{Partition: int32(i), Error: "it has no leader"})
 		default:
-			partitions := append(requests[p.Leader].Partitions, int32(i))
-			requests[p.Leader] = dropRequest{Topic: topic.ID, Partitions: partitions, DryRun: dryRun}
+			requests[p.Leader] = dropRequest{
+				Topic: topic.ID, Partitions: append(requests[p.Leader].Partitions, int32(i)), DryRun: dryRun,
+			}
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, dropTimeout)

@@ -64,7 +64,9 @@ func brokerSettings() []Setting {
 		}
 		settings = append(settings, s)
 	}
-	for _, row := range slices.Concat(ownRows(), exportRows(), attachRows(), linkRows(), httpRows(), rebalanceRows()) {
+	for _, row := range slices.Concat(
+		ownRows(), ownTierRows(), exportRows(), attachRows(), linkRows(), httpRows(), rebalanceRows(),
+	) {
 		s := row.setting()
 		s.KafkaDefault = nil
 		s.Synonyms = []string{row.name}

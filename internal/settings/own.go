@@ -40,6 +40,12 @@ func ownRows() []row {
 			"Maximum in-flight requests per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.socket.max.answer.bytes", Long, "134217728", ReadOnly, atLeast(1), Acts,
 			"Maximum bytes of unsent responses per connection. At the limit, the broker stops reading from the connection."},
+	}
+}
+
+// ownTierRows are those of tiered storage.
+func ownTierRows() []row {
+	return []row{
 		{"firn.tier.upload.deadline.ms", Long, "300000", ReadOnly, atLeast(1000), Acts,
 			"Milliseconds for which the upload of a segment may make no progress before it is retried. Below feature " +
 				"level 9, it limits the whole upload. Must be less than firn.tier.reservation.ms."},

@@ -26,9 +26,9 @@ func (l *Link) carry(ctx context.Context, bytes int64) error {
 	l.transfers.Add(1)
 	defer l.transfers.Add(-1)
 	for left := time.Duration(float64(bytes) / float64(l.bytesPerSecond) * float64(time.Second)); left > 0; {
-		sharing := time.Duration(l.transfers.Load())
-		share := min(left, linkStep/sharing)
-		if err := retry.Sleep(ctx, share*sharing); err != nil {
+		sharing := l.transfers.Load()
+		share := min(left, linkStep/time.Duration(sharing))
+		if err := retry.Sleep(ctx, share*time.Duration(sharing)); err != nil {
 			return err
 		}
 		left -= share

@@ -256,24 +256,29 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	if err := g.remember(v); err != nil {
 		g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 	}
-	if v.stop == nil && v.lost && (before == nil || !before.lost || before.stop != nil) {
-		g.options.Lost()
+	if v.stop == nil && (before == nil || before.stop != nil || before.lost != v.lost || before.adopted != v.adopted) {
+		g.announce(v)
 	}
+	return v, nil
+}
+
+// announce acts on a new verdict in favour of the cluster.
+func (g *Guard) announce(v *verdict) {
 	switch {
-	case v.stop != nil, v.adopted && v.newest().ID.IsZero(): // the latter is a restore that was repeated
-	case v.adopted && (before == nil || !before.adopted):
-		g.options.Logger.Warn("adopting the object store as an operator has requested; `firn tier verify` lists the " +
-			"remote segments that it lacks")
-	case v.lost && (before == nil || !before.lost):
-		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
-			"one; unless the store is new, check it with `firn tier verify`", "checkpoint", v.newest().ID.Hex())
-	case !v.lost && (before == nil || before.lost || before.stop != nil):
+	case !v.lost:
 		g.checker.moved = false
 		if err := g.options.Passed(); err != nil {
 			g.options.Logger.Warn("failed to store the result of the ownership check", "err", err)
 		}
+		return
+	case !v.adopted:
+		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
+			"one; unless the store is new, check it with `firn tier verify`", "checkpoint", v.newest().ID.Hex())
+	case !v.newest().ID.IsZero(): // otherwise it is a restore that was repeated
+		g.options.Logger.Warn("adopting the object store as an operator has requested; `firn tier verify` lists the " +
+			"remote segments that it lacks")
 	}
-	return v, nil
+	g.options.Lost()
 }
 
 // remember keeps the first checkpoint that was beyond the log, and forgets all doubts once a check passes.
