@@ -185,10 +185,13 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 }
 
 // mayHoldLostRecords reports whether a directory has lost records of a partition that was allowed to lose some.
-func (a *actor) mayHoldLostRecords(name string) bool {
-	a.model.mu.Lock()
-	defer a.model.mu.Unlock()
-	return strings.HasSuffix(name, "-lost-damaged") && slices.ContainsFunc(a.model.histories, func(h *history) bool {
+func (s *simulation) mayHoldLostRecords(name string) bool {
+	if !strings.HasSuffix(name, "-lost-damaged") {
+		return false
+	}
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return slices.ContainsFunc(s.model.histories, func(h *history) bool {
 		return strings.HasPrefix(name, h.name.String()+".") && len(h.excuses) > 0
 	})
 }

@@ -81,7 +81,8 @@ func (s *simulation) findTemporary() error {
 	})
 }
 
-// findLogs returns an error if a log directory has a name that matches. Stray directories are for operators to judge.
+// findLogs returns an error if a log directory has a name that matches. Stray directories, and those with lost
+// records, are for operators to judge.
 func (s *simulation) findLogs(matches func(name string) bool) error {
 	for _, n := range s.brokers() {
 		config, err := n.config()
@@ -92,7 +93,7 @@ func (s *simulation) findLogs(matches func(name string) bool) error {
 		for _, directory := range config.LogDirs {
 			names, _ := disks.Files.List(directory) // a fault may have removed it
 			for _, name := range names {
-				if matches(name) && !strings.HasSuffix(name, "-stray") {
+				if matches(name) && !strings.HasSuffix(name, "-stray") && !s.mayHoldLostRecords(name) {
 					return fmt.Errorf("%v has %s/%s", n, directory, name)
 				}
 			}
