@@ -108,7 +108,7 @@ func (s secured) properties(name string, changed ...string) string {
 func (s secured) everyCommandLogsIn(t *testing.T) {
 	connectToNoCluster := []string{
 		"serve", "config", "dev", "demo", "restore", "version", "cluster recover", "tier copy", "log dump", "log verify",
-		"security principal", "kubernetes-rack", "export-worker",
+		"security principal", "kubernetes-rack", "export-worker", "tier adopt",
 	}
 	arguments := map[string]string{ // where none, or one name, will not do
 		"topic alter": "x -c a=b", "group seek": "g --to start", "group offset-delete": "g x",
