@@ -111,7 +111,24 @@ func at(log *storage.Log, offset int64) storage.TimestampOffset {
 // remotePart tells whether records lie below the local log, where only the object store has them.
 func remotePart(log *storage.Log) bool { return log.LogStartOffset() < log.LocalLogStartOffset() }
 
+// offsetForTimestamp searches tiered storage and then the local log. A segment that is uploaded and deleted locally in
+// between is in neither search, so the look-up is repeated if the local log start offset has moved.
 func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, query OffsetQuery) (
+	storage.TimestampOffset, error,
+) {
+	for {
+		localStart := log.LocalLogStartOffset()
+		found, err := p.searchTimestamp(ctx, log, query)
+		if err != nil || found != notFound && found.Offset < localStart || log.LocalLogStartOffset() == localStart {
+			return found, err
+		}
+		if err := ctx.Err(); err != nil {
+			return notFound, fmt.Errorf("look up timestamp %d of %s: %w", query.Timestamp, p.topicPartition, err)
+		}
+	}
+}
+
+func (p *Partition) searchTimestamp(ctx context.Context, log *storage.Log, query OffsetQuery) (
 	storage.TimestampOffset, error,
 ) {
 	if showsRemote(log) {
