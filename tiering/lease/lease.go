@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/segment"
@@ -39,11 +41,17 @@ type Lease struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	done    chan struct{}
+	begun   time.Time
+	// advanced is the time from begun to the upload's last progress.
+	advanced atomic.Int64
 }
 
 // ErrExpired is the cause of an upload that ended because its reservation could not be renewed.
 var ErrExpired = fmt.Errorf("the upload's reservation was not renewed within firn.tier.upload.deadline.ms: %w",
 	context.DeadlineExceeded)
+
+// errStalled is the cause of an upload that stood still until a deadline ended it.
+var errStalled = fmt.Errorf("the upload made no progress: %w", context.DeadlineExceeded)
 
 const (
 	// renewalsPerDeadline leaves two thirds of the deadline for a controller election. Faster uploads never renew.
@@ -57,14 +65,14 @@ const (
 func Keep(ctx context.Context, options Options) (context.Context, *Lease) {
 	upload, end := context.WithCancelCause(ctx)
 	renewing, stop := context.WithCancel(ctx)
-	l := &Lease{options: options, ctx: upload, stop: stop, done: make(chan struct{})}
+	l := &Lease{options: options, ctx: upload, stop: stop, done: make(chan struct{}), begun: time.Now()}
 	expiry := time.AfterFunc(options.Deadline, func() { end(l.expired()) })
 	go func() { // Release waits for it
 		defer close(l.done)
 		defer expiry.Stop()
 		end(l.run(renewing, expiry))
 	}()
-	return upload, l
+	return watchdog.OnProgress(upload, func() { l.advanced.Store(int64(time.Since(l.begun))) }), l
 }
 
 // Release ends the lease. It accepts nil.
@@ -75,10 +83,15 @@ func (l *Lease) Release() {
 	}
 }
 
-// Explain replaces the error of an upload that the lease has ended with the reason for that.
+// Explain replaces the error of an upload that the lease has ended with the reason for that. An upload that stands
+// still reaches its own timeout and the end of a lease without renewals at the same time, so both give the same error.
 func (l *Lease) Explain(err error) error {
 	if errors.Is(err, context.Canceled) && l.ctx.Err() != nil {
-		return context.Cause(l.ctx)
+		err = context.Cause(l.ctx)
+	}
+	idle := time.Since(l.begun) - time.Duration(l.advanced.Load())
+	if errors.Is(err, context.DeadlineExceeded) && idle > l.options.Deadline/2 {
+		return errStalled
 	}
 	return err
 }
