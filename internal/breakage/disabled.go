@@ -46,6 +46,14 @@ const (
 	LinkPromotesEarly = false
 	// LinkDropsAborts has a link skip the markers that abort the source's transactions.
 	LinkDropsAborts = false
+	// RestoreAbortsCommitted has a leader abort each transaction that is open at the end of a restored log.
+	RestoreAbortsCommitted = false
+	// RestoreReusesOffsets has new records get the offsets of lost ones.
+	RestoreReusesOffsets = false
+	// ImportTrustsPosition has an import continue at its position without a look at the log.
+	ImportTrustsPosition = false
+	// RecoveryKeepsOutdated has a quorum recovery keep the survivor's ACLs and topics, and add no gap to schema ids.
+	RecoveryKeepsOutdated = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

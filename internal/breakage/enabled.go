@@ -32,6 +32,10 @@ var (
 	RegistryNoIDGap           = chosen == "registry-no-id-gap"
 	LinkPromotesEarly         = chosen == "link-promotes-early"
 	LinkDropsAborts           = chosen == "link-drops-aborts"
+	RestoreAbortsCommitted    = chosen == "restore-aborts-committed"
+	RestoreReusesOffsets      = chosen == "restore-reuses-offsets"
+	ImportTrustsPosition      = chosen == "import-trusts-position"
+	RecoveryKeepsOutdated     = chosen == "recovery-keeps-outdated"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.

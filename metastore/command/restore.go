@@ -40,7 +40,8 @@ type RestoredPartition struct {
 	Bytes       int64 // of the segments that are part of the log; items may list more, below the start
 	Segments    int64
 	Items       []Item
-	Undo        Undo // its times count from the restore; it belongs to level 3
+	Undo        Undo  // its times count from the restore; it belongs to level 3
+	Ceiling     int64 // as in image.TierState; it belongs to level 9
 }
 
 // Type is TypeRestoreTopics.

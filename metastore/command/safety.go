@@ -23,5 +23,8 @@ func SafetyFixes() []SafetyFix {
 			"all uploads"},
 		{Level9, "a corrupt segment of a partition with one replica stops its later uploads"},
 		{Level9, "records that DeleteRecords removed from an untiered topic return if a replica that missed it is elected"},
+		{Level9, "after a restore, a lossy undo or a quorum recovery, new records get the offsets of lost ones, and a " +
+			"restore cannot list what it has lost"},
+		{Level9, "a restore does not know the retention settings in the configuration files of the lost nodes"},
 	}
 }

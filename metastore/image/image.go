@@ -206,6 +206,9 @@ type TierState struct {
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 	Undo            Undo
+	// Ceiling is the lowest offset for a new record. Clients may have seen lost records below it. It is 0 if there is
+	// none, and has no effect once the log has reached it.
+	Ceiling int64
 }
 
 // HasEndEpoch reports whether EndEpoch is known.

@@ -64,6 +64,9 @@ type Root struct {
 	SingleBrokerConfigs map[string]map[string]string
 	// FeatureLevel is that of command.Feature, at which the cluster stored everything.
 	FeatureLevel int16
+	// StaticConfigs are the effective static values of the broker settings that delete data, by their broker names. It
+	// is nil if the checkpoint does not have them, as below feature level 9.
+	StaticConfigs map[string]string
 
 	shards []shardRef // by kind and number
 }
@@ -122,6 +125,27 @@ type Partition struct {
 	Bytes       int64          // of their objects
 	Items       []command.Item // the manifest, by offset
 	Undo        image.Undo     // with the times that were left when the shard was written
+	Ceiling     int64          // as in image.TierState
+	Watermark   Watermark
+}
+
+// Watermark is how far the log of a tiered partition had come when it was last reported. It needs feature level 9.
+type Watermark struct {
+	Known      bool
+	Offset     int64 // the high watermark
+	Margin     int64 // how many further offsets the log may use before a later checkpoint has a new report
+	ReportedAt int64 // Unix ms at which the high watermark was still Offset
+}
+
+// The limits of a margin. The largest leaves half of a segment's offsets for records.
+const (
+	MinMargin = 1_000_000
+	MaxMargin = 1 << 30
+)
+
+// Ceiling returns the first offset that no client can have seen, given the highest one that is known otherwise.
+func (w Watermark) Ceiling(seen int64) int64 {
+	return max(w.Offset, seen) + min(max(w.Margin, MinMargin), MaxMargin)
 }
 
 // Group is a consumer group with what it has committed.

@@ -94,7 +94,16 @@ type Partition struct {
 	// LocalUndo also has the hidden ranges beyond End, for a cluster that keeps its local logs.
 	LocalUndo image.Undo
 	// EndEpoch is the leader epoch of the last record before End, or kafka.NoLeaderEpoch if that is unknown.
-	EndEpoch kafka.LeaderEpoch
+	EndEpoch  kafka.LeaderEpoch
+	Watermark checkpoint.Watermark
+	// PendingCeiling is the ceiling of an earlier loss, and Ceiling the one that the partition gets. 0 means none.
+	PendingCeiling, Ceiling int64
+}
+
+// NextCeiling returns the ceiling after a loss of records, given the highest offset that is known otherwise, such as a
+// committed one.
+func (p *Partition) NextCeiling(seen int64) int64 {
+	return p.Watermark.Ceiling(max(p.End, p.PendingCeiling, seen))
 }
 
 // ShownStart returns the log start offset that clients see.
@@ -289,6 +298,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	to.Tiered, to.Version, to.Items = true, from.Version, from.Items
 	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
 	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, from.End
+	to.Watermark, to.PendingCeiling = from.Watermark, from.Ceiling
 	edge := checkpoint.Edge{ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch}
 	if len(from.Items) > 0 {
 		edge.LeaderEpoch = from.Items[len(from.Items)-1].Summary().LeaderEpoch
