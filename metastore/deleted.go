@@ -194,7 +194,7 @@ func (t *transition) withLastUpload(p *image.Partition, cmd command.CommitLastUp
 		tier.Segments++
 	}
 	tier.Version++
-	return tier, t.consumeLast(cmd.Partition, p.Epoch, uploads)
+	return t.withCeiling(tier, 0), t.consumeLast(cmd.Partition, p.Epoch, uploads)
 }
 
 // consumeLast is consume for a last upload, whose one commit may come after its first reservations have lapsed. Their
@@ -261,6 +261,12 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	for i, before := range deleted.Topic.Partitions {
 		p := newPartition(&cmd.Partitions[i])
 		p.Epoch, p.PartitionEpoch, p.Tier = topic.FirstEpoch, before.PartitionEpoch+1, before.Tier
+		if i < len(cmd.Ceilings) && deleted.Uploads[i].MayLackRecords() {
+			p.Tier = new(t.withCeiling(*p.Tier, cmd.Ceilings[i]))
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			t.batch.Set(state.SpaceTier, partitionKey(keyTier, tp), encodeTier(p.Tier))
+			t.delta.TierChanged = append(t.delta.TierChanged, tp)
+		}
 		topic.Partitions = append(topic.Partitions, p)
 		t.setPartition(&topic, i)
 	}

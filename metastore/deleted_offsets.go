@@ -63,8 +63,8 @@ func (e undoEnds) clamp(group string, offsets []command.SavedOffset) {
 	}
 }
 
-// clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. A consumer
-// would otherwise skip the new records that get those offsets. It stores the ends for offsets that are not saved yet.
+// clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. Without a
+// ceiling, a consumer would skip the new records at those offsets. It stores the ends for offsets not saved yet.
 func (t *transition) clampOffsets(topic *image.Topic, deleted *image.DeletedTopic) {
 	ends := undoEnds{atMs: deleted.DeletedAt + max(t.image.ElapsedMs-deleted.ElapsedMs, 0)}
 	for _, p := range topic.Partitions {

@@ -275,6 +275,8 @@ func parseConfigs(value []byte) (map[string]string, error) {
 func encodeTier(tier *image.TierState) []byte {
 	version := byte(recordVersion)
 	switch {
+	case tier.Ceiling != 0:
+		version = recordVersion5
 	case tier.Undo != (image.Undo{}):
 		version = recordVersion4
 	case tier.HasEndEpoch():
@@ -293,7 +295,7 @@ func encodeTier(tier *image.TierState) []byte {
 		dst = command.AppendCleaned(dst, command.Cleaned(tier.Cleaned))
 	}
 	if version > recordVersion2 {
-		endEpoch := int64(kafka.NoLeaderEpoch) // only in version 4
+		endEpoch := int64(kafka.NoLeaderEpoch) // only from version 4 on
 		if tier.HasEndEpoch() {
 			endEpoch = int64(tier.EndEpoch)
 		}
@@ -302,12 +304,15 @@ func encodeTier(tier *image.TierState) []byte {
 	if version > recordVersion3 {
 		dst = command.AppendUndo(dst, command.Undo(tier.Undo))
 	}
+	if version > recordVersion4 {
+		dst = binary.AppendVarint(dst, tier.Ceiling)
+	}
 	return dst
 }
 
 func parseTier(value []byte) (*image.TierState, error) {
 	return parseVersions("a tiered storage state",
-		value, recordVersion4, func(c *command.Cursor, version uint8) *image.TierState {
+		value, recordVersion5, func(c *command.Cursor, version uint8) *image.TierState {
 			tier := &image.TierState{
 				Start: c.Int64(), End: c.Int64(), LeaderEpoch: c.LeaderEpoch(),
 				Version: c.Int64(), Bytes: c.Int64(), Segments: c.Int64(),
@@ -321,6 +326,9 @@ func parseTier(value []byte) (*image.TierState, error) {
 			}
 			if version > recordVersion3 {
 				tier.EndEpoch, tier.Undo = max(tier.EndEpoch, 0), image.Undo(c.Undo())
+			}
+			if version > recordVersion4 {
+				tier.Ceiling = c.Int64()
 			}
 			return tier
 		})

@@ -135,13 +135,15 @@ func (t *transition) restoredPartition(p *command.RestoredPartition) *image.Part
 }
 
 func (t *transition) restoredTier(p *command.RestoredPartition) *image.TierState {
-	if !p.Tiered {
+	tier := image.TierState{LeaderEpoch: p.LeaderEpoch, Version: 1}
+	if p.Tiered {
+		tier.Start, tier.End, tier.Version, tier.Bytes, tier.Segments = p.Start, p.End, p.Version, p.Bytes, p.Segments
+		tier.Undo = t.restoredUndo(p, p.End)
+	}
+	if tier = t.withCeiling(tier, p.Ceiling); !p.Tiered && tier.Ceiling == 0 {
 		return nil
 	}
-	return &image.TierState{
-		Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Bytes: p.Bytes, Segments: p.Segments,
-		Undo: t.restoredUndo(p, p.End),
-	}
+	return &tier
 }
 
 // setRestored writes one partition with its tier to the batch.

@@ -55,8 +55,10 @@ func tierOf(partition *image.Partition) image.TierState {
 	return *partition.Tier
 }
 
-// setTier stores the next tier state; its version is one above the last.
+// setTier stores the next tier state; its version is one above the last, and it keeps a pending ceiling.
 func (t *transition) setTier(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, next image.TierState) image.TierState {
+	before, _ := t.image.PartitionByID(tp)
+	next = t.withCeiling(next, tierOf(before).Ceiling)
 	next.Version++
 	next.LeaderEpoch = epoch
 	t.storeTier(tp, next)

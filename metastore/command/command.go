@@ -159,11 +159,12 @@ const (
 // newestVersion is the highest version of a command's body that is read.
 func (t Type) newestVersion() uint8 {
 	switch t {
-	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment, TypeReplaceRange:
+	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment, TypeReplaceRange,
+		TypeUndoDeletion:
 		return version2
-	case TypeDeleteTopic:
+	case TypeDeleteTopic, TypeRestoreTopics:
 		return version4
-	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions, TypeRestoreTopics:
+	case TypeAdmitBroker, TypeChangeBroker, TypeChangePartitions:
 		return version3
 	}
 	return version1
@@ -257,7 +258,7 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 	case TypeChangeLink, TypeFollowLink, TypeRaiseLeaderEpochs:
 		return readLinkBody(kind, c)
 	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
-		return readDeletedBody(kind, c)
+		return readDeletedBody(kind, version, c)
 	case TypeRequestDigests, TypeReportDigests:
 		return readDigestBody(kind, c)
 	default:

@@ -55,14 +55,38 @@ type UndoDeletion struct {
 	ElapsedMs  int64
 	// AcceptLoss allows it while a last upload is not done.
 	AcceptLoss bool
+	// Ceilings are as in image.TierState, by partition, or nil. They apply only where records may be missing, and
+	// belong to level 9.
+	Ceilings []int64
 }
 
 // Type is TypeUndoDeletion.
 func (UndoDeletion) Type() Type { return TypeUndoDeletion }
 
+func (c UndoDeletion) bodyVersion() uint8 {
+	if len(c.Ceilings) > 0 {
+		return version2
+	}
+	return version1
+}
+
 func (c UndoDeletion) appendBody(dst []byte) []byte {
 	dst = appendNewPartitions(AppendString(append(dst, c.ID[:]...), c.Name), c.Partitions)
-	return AppendBool(binary.AppendVarint(dst, c.ElapsedMs), c.AcceptLoss)
+	dst = AppendBool(binary.AppendVarint(dst, c.ElapsedMs), c.AcceptLoss)
+	if c.bodyVersion() > version1 {
+		dst = AppendList(dst, c.Ceilings, binary.AppendVarint)
+	}
+	return dst
+}
+
+func readUndoDeletion(c *Cursor, version uint8) Command {
+	cmd := UndoDeletion{
+		ID: c.UUID(), Name: c.String(), Partitions: readNewPartitions(c), ElapsedMs: c.Int64(), AcceptLoss: c.Bool(),
+	}
+	if version > version1 {
+		cmd.Ceilings = readList(c, 1, (*Cursor).Int64)
+	}
+	return cmd
 }
 
 // DropDeleted ends the time in which a deleted topic can be brought back, and makes its objects garbage. It has no
@@ -171,14 +195,12 @@ func SplitSaveOffsets(topic kafka.TopicID, groups []SavedGroup) []SaveOffsets {
 }
 
 // readDeletedBody reads a command about a deleted topic.
-func readDeletedBody(kind Type, c *Cursor) Command {
+func readDeletedBody(kind Type, version uint8, c *Cursor) Command {
 	switch kind {
 	case TypeCommitLastUpload:
 		return readCommitLastUpload(c)
 	case TypeUndoDeletion:
-		return UndoDeletion{
-			ID: c.UUID(), Name: c.String(), Partitions: readNewPartitions(c), ElapsedMs: c.Int64(), AcceptLoss: c.Bool(),
-		}
+		return readUndoDeletion(c, version)
 	case TypeDropDeleted:
 		return DropDeleted{ID: c.UUID(), ElapsedMs: c.Int64(), IfDue: c.Bool()}
 	default:

@@ -77,8 +77,12 @@ type leveled interface{ neededLevel() int16 }
 // AtLevel gives the command as a cluster with a level of Feature may store it: without the fields that came later. What
 // they would say is not remembered there.
 func AtLevel(cmd Command, level int16) Command {
-	if restore, ok := cmd.(RestoreTopics); ok && level < Level3 {
-		cmd = restore.withoutUndo()
+	if restore, ok := cmd.(RestoreTopics); ok && level < Level9 {
+		cmd = restore.belowLevel9(level)
+	}
+	if undo, ok := cmd.(UndoDeletion); ok && level < Level9 {
+		undo.Ceilings = nil
+		cmd = undo
 	}
 	if level > 0 {
 		return cmd

@@ -41,7 +41,7 @@ type RestoredPartition struct {
 	Segments    int64
 	Items       []Item
 	Undo        Undo  // its times count from the restore; it belongs to level 3
-	Ceiling     int64 // as in image.TierState; it belongs to level 9
+	Ceiling     int64 // as in image.TierState; it belongs to level 9, and begins tiering if Tiered is false
 }
 
 // Type is TypeRestoreTopics.
@@ -50,12 +50,20 @@ func (RestoreTopics) Type() Type { return TypeRestoreTopics }
 // minRestoredTopicBytes: id, an empty name, a flag, two empty lists, a number and an empty list.
 const minRestoredTopicBytes = 16 + 1 + 1 + 1 + 1 + 1 + 1
 
-// bodyVersion is 3 if a partition has an Undo, and else 2 if a topic has a replication factor.
+func (c RestoreTopics) hasPartition(matches func(RestoredPartition) bool) bool {
+	return slices.ContainsFunc(c.Topics, func(topic RestoredTopic) bool {
+		return slices.ContainsFunc(topic.Partitions, matches)
+	})
+}
+
+// bodyVersion is 4 if a partition has a ceiling, else 3 if one has an Undo, and else 2 if a topic has a replication
+// factor.
 func (c RestoreTopics) bodyVersion() uint8 {
-	for i := range c.Topics {
-		if slices.ContainsFunc(c.Topics[i].Partitions, func(p RestoredPartition) bool { return p.Undo != Undo{} }) {
-			return version3
-		}
+	if c.hasPartition(func(p RestoredPartition) bool { return p.Ceiling != 0 }) {
+		return version4
+	}
+	if c.hasPartition(func(p RestoredPartition) bool { return p.Undo != Undo{} }) {
+		return version3
 	}
 	if slices.ContainsFunc(c.Topics, func(topic RestoredTopic) bool { return topic.ReplicationFactor != 0 }) {
 		return version2
@@ -63,8 +71,8 @@ func (c RestoreTopics) bodyVersion() uint8 {
 	return version1
 }
 
-// withoutUndo returns the command for a cluster below level 3, in which hidden records are visible again.
-func (c RestoreTopics) withoutUndo() RestoreTopics {
+// belowLevel9 returns the command without ceilings. Below level 3, hidden records are also visible again.
+func (c RestoreTopics) belowLevel9(level int16) RestoreTopics {
 	if c.bodyVersion() < version3 {
 		return c
 	}
@@ -72,7 +80,10 @@ func (c RestoreTopics) withoutUndo() RestoreTopics {
 	for i := range c.Topics {
 		c.Topics[i].Partitions = slices.Clone(c.Topics[i].Partitions)
 		for j := range c.Topics[i].Partitions {
-			c.Topics[i].Partitions[j].Undo = Undo{}
+			p := &c.Topics[i].Partitions[j]
+			if p.Ceiling = 0; level < Level3 {
+				p.Undo = Undo{}
+			}
 		}
 	}
 	return c
@@ -94,6 +105,9 @@ func (c RestoreTopics) appendBody(dst []byte) []byte {
 			dst = appendRestoredPartition(dst, &topic.Partitions[j])
 			if version > version2 {
 				dst = AppendUndo(dst, topic.Partitions[j].Undo)
+			}
+			if version > version3 {
+				dst = binary.AppendVarint(dst, topic.Partitions[j].Ceiling)
 			}
 		}
 		if version > version1 {
@@ -117,6 +131,9 @@ func readRestoreTopics(c *Cursor, version uint8) Command {
 				p := readRestoredPartition(c)
 				if version > version2 {
 					p.Undo = c.Undo()
+				}
+				if version > version3 {
+					p.Ceiling = c.Int64()
 				}
 				return p
 			}),

@@ -83,7 +83,8 @@ func sampleDetailedChanges() []PartitionChange {
 // samples has each command at least once.
 func samples() []Command {
 	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(),
-		erasureSamples(), linkSamples(), digestSamples(), []Command{sampleRenewal(), sampleLogStart(), sampleGeneration()})
+		erasureSamples(), linkSamples(), digestSamples(), ceilingSamples(),
+		[]Command{sampleRenewal(), sampleLogStart(), sampleGeneration()})
 }
 
 // baseSamples are the commands of commands.golden, with every field set.

@@ -32,6 +32,9 @@ type LastUpload struct {
 	Aborted int32
 }
 
+// MayLackRecords reports whether an undo now may lose records that clients have seen.
+func (u LastUpload) MayLackRecords() bool { return !u.Done || u.Unsure }
+
 // Pending reports whether the last upload of any partition is not done.
 func (d *DeletedTopic) Pending() bool {
 	return slices.ContainsFunc(d.Uploads, func(upload LastUpload) bool { return !upload.Done })

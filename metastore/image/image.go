@@ -207,7 +207,7 @@ type TierState struct {
 	EndsInEpochZero bool
 	Undo            Undo
 	// Ceiling is the lowest offset for a new record. Clients may have seen lost records below it. It is 0 if there is
-	// none, and has no effect once the log has reached it.
+	// none, has no effect once the log has reached it, and is cleared once End has.
 	Ceiling int64
 }
 
