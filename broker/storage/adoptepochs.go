@@ -70,6 +70,9 @@ func (l *Log) epochsToWrite() []EpochEntry {
 	if l.announcedEpochs != nil {
 		return l.announcedEpochs
 	}
+	if l.gap.announced {
+		return l.epochs.entries
+	}
 	return l.epochs.written()
 }
 

@@ -20,6 +20,8 @@ type AppendOptions struct {
 	TransactionVersion int8
 	// UseReserve allows the append on a full disk. It is for the markers that let a deleted log be uploaded and removed.
 	UseReserve bool
+	// Ceiling is the lowest base offset for the batch. The offsets from the log end up to it stay unused.
+	Ceiling int64
 }
 
 // AppendInfo says where a batch is in the log.
@@ -42,6 +44,12 @@ const maxUnflushedBytes = 1 << 20
 // epoch in place, both of which lie outside the batch's checksum. A producer's retry of one of its last five batches
 // is no error, and is not written again.
 func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOptions) (AppendInfo, error) {
+	skips := opts.Ceiling > l.endOffset.Load()
+	if skips {
+		if err := l.announceGap(opts); err != nil {
+			return AppendInfo{}, err
+		}
+	}
 	info, flushNow, err := l.tryAppend(batch, summary, opts)
 	for left := (patience{}); err != nil && left.wait(err); {
 		info, flushNow, err = l.tryAppend(batch, summary, opts)
@@ -49,7 +57,7 @@ func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOpti
 	if err != nil {
 		return info, l.judgeAppend(err)
 	}
-	if flushNow {
+	if flushNow || skips { // see saveGaps
 		err = l.Flush() // as in Kafka, flush.messages makes the producer wait
 	}
 	return info, err
@@ -81,17 +89,19 @@ func (l *Log) append(batch record.Batch, summary record.Summary, opts AppendOpti
 	if err := l.dir().checkReserve(len(batch), opts.AppendedAt); err != nil && !opts.UseReserve {
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.topicPartition, err)
 	}
-	batch.SetBaseOffset(l.endOffset.Load())
+	end := l.endOffset.Load()
+	batch.SetBaseOffset(max(end, opts.Ceiling))
 	batch.SetLeaderEpoch(opts.LeaderEpoch)
 	note := newNote(batch)
 	note.maxTimestampOffset, note.guessed = note.baseOffset+int64(summary.MaxTimestampOffsetDelta), false
-	if l.shouldRoll(pendingRun{}, note, opts.AppendedAt) {
-		if err := l.roll(l.endOffset.Load(), opts.AppendedAt); err != nil {
-			return AppendInfo{}, err
-		}
+	if err := l.rollBefore(note, opts.AppendedAt); err != nil {
+		return AppendInfo{}, err
 	}
 	if err := l.write(batch); err != nil {
 		return AppendInfo{}, err
+	}
+	if opts.Ceiling > end {
+		l.gap = gap{start: end, end: opts.Ceiling}
 	}
 	l.noteAppended(batch, note, verdict.marker, opts.AppendedAt)
 	return AppendInfo{
@@ -171,7 +181,7 @@ func logAppendTime(batch record.Batch) int64 {
 
 // write puts batches at the end of the active segment with one write. A short or failed write is cut back before
 // anything else may be appended; if that fails too, the log goes offline, because its file no longer ends where we
-// think it does.
+// think it does. It also does if the segment starts above the log end, where not every batch could follow.
 func (l *Log) write(batches []byte) error {
 	active := l.active()
 	file, err := l.openForWriting(active)
@@ -185,7 +195,7 @@ func (l *Log) write(batches []byte) error {
 	if err == nil {
 		err = io.ErrShortWrite
 	}
-	if cutErr := file.Truncate(active.state.Size); cutErr != nil {
+	if cutErr := file.Truncate(active.state.Size); cutErr != nil || active.baseOffset > l.endOffset.Load() {
 		return l.fail(errors.Join(err, cutErr))
 	}
 	return storageError(fmt.Sprintf("append to %s", l.topicPartition), err)
@@ -219,7 +229,7 @@ func (l *Log) noteAppended(batch record.Batch, note noted, marker *record.EndMar
 // read then.
 func (l *Log) noteEpoch(epoch kafka.LeaderEpoch, baseOffset int64) {
 	if l.epochs.assign(epoch, baseOffset) || l.epochs.assigned {
-		l.epochs.assigned = false
+		l.epochs.assigned, l.gap.announced = false, false
 		l.epochsStale = min(l.epochsStale, baseOffset)
 	}
 }

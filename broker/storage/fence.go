@@ -55,6 +55,7 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 		return
 	}
 	l.leads, l.epoch = false, epoch
+	l.forgetGap()
 	l.publishStableBound(l.highWatermark.Load())
 	l.epochs.dropAssigned() // nothing was written under it, and the leader may have records of older ones
 }

@@ -204,9 +204,11 @@ func (w *flushWork) run(l *Log) error {
 		}
 	}
 	if w.syncParent {
-		return l.env.fs.SyncDir(l.folder().parent)
+		if err := l.env.fs.SyncDir(l.folder().parent); err != nil {
+			return err
+		}
 	}
-	return nil
+	return w.saveGaps(l)
 }
 
 func (p *flushSegment) writeIndexes(fsys vfs.FS) error {

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -137,7 +136,7 @@ func (l *Log) writeRun(batches []byte, now int64) (size int, err error) {
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
-	if err := l.rollForFetched(newNote(batches), now); err != nil {
+	if err := l.rollBefore(newNote(batches), now); err != nil {
 		return 0, err
 	}
 	run := batches[:l.runSize(batches, now)]
@@ -154,20 +153,6 @@ func (l *Log) writeRun(batches []byte, now int64) (size int, err error) {
 		l.noteAppended(batch, newNote(batch), marker, now)
 	}
 	return len(run), nil
-}
-
-// rollForFetched begins a new segment if the next batch should not go into the active one.
-func (l *Log) rollForFetched(next noted, now int64) error {
-	switch end := l.endOffset.Load(); {
-	case l.shouldRoll(pendingRun{}, next, now):
-		if next.lastOffset-end <= math.MaxInt32 {
-			return l.roll(end, now)
-		}
-		return l.roll(next.baseOffset, now)
-	case !l.active().fits(next.lastOffset): // an empty segment far below
-		return l.roll(next.baseOffset, now)
-	}
-	return nil
 }
 
 // runSize is how much goes into the active segment together: all up to the first batch before which it may have to be

@@ -85,6 +85,7 @@ func (l *Log) close() error {
 	}
 	l.mu.Lock()
 	l.closing = true
+	l.forgetGap()
 	l.settleMaxTimestamp(l.active())
 	if active := l.active(); len(active.indexes.offsets) > 0 {
 		// As in Kafka: the next start compares the index with the segment's largest timestamp. One without entries says

@@ -70,6 +70,7 @@ type Log struct {
 	newest            newestBatch
 	epochs            leaderEpochs
 	announcedEpochs   []EpochEntry // set while the epoch file is ahead of epochs: see adoptepochs.go
+	gap               gap
 	producers         *producerState
 	closing           bool // the next flush writes the active segment's indexes, too
 	closed            bool
@@ -96,6 +97,7 @@ type offlineError struct{ err error }
 type pendingState struct {
 	segment   *segment
 	producers producerCheckpoint // at the segment's end, which is the next one's base
+	endsInGap bool               // the next segment starts above the end of its batches
 }
 
 // TopicPartition is the partition whose log this is.
@@ -116,7 +118,7 @@ func (l *Log) LogStartOffset() int64 { return l.logStart.Load() }
 // LocalLogStartOffset is the first offset that is on local disk.
 func (l *Log) LocalLogStartOffset() int64 { return max(l.localStart.Load(), l.logStart.Load()) }
 
-// EndOffset is the offset that the next record will get.
+// EndOffset is the offset that the next record will get, unless its ceiling is higher.
 func (l *Log) EndOffset() int64 { return l.endOffset.Load() }
 
 // HighWatermark is the offset below which consumers read.
@@ -211,6 +213,8 @@ func (l *Log) publishStableBound(highWatermark int64) {
 	bound, found := l.producers.firstUnstable(highWatermark, deletedBelow, l.endOffset.Load())
 	if !found {
 		bound = noUnstable
+	} else if bound == l.gap.end { // a reader before the gap could not reach an offset after it
+		bound = l.gap.start
 	}
 	l.stableBound.Store(bound)
 }

@@ -12,11 +12,15 @@ import (
 
 // pendingStateOf is what the state database will get to know when a segment that has just been sealed is flushed.
 func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) pendingState {
+	epochs := l.epochs
+	if l.announcedEpochs != nil { // an epoch may start in the gap with which the segment ends
+		epochs.entries = l.announcedEpochs
+	}
 	return pendingState{
 		segment: s,
 		producers: producerCheckpoint{
 			Offset:   endOffset,
-			Epoch:    l.epochs.at(endOffset - 1),
+			Epoch:    epochs.at(endOffset - 1),
 			Snapshot: AppendProducerSnapshot(nil, state.snapshot()),
 		},
 	}

@@ -418,7 +418,7 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
 func (r *recovery) finishScan(s *segment, file vfs.File) {
 	s.findMaxTimestampOffset(file)
 	state, known := r.states[s.baseOffset]
-	if s.state.Size == 0 {
+	if s.state.Size == 0 && !state.Sealed {
 		return
 	}
 	s.state.FirstAppendedAt, s.state.LastAppendedAt = r.now, r.now // at the latest

@@ -85,7 +85,7 @@ func (l *Log) reportRolled(baseOffset int64) {
 
 const nothingRolled = -1
 
-// roll begins a segment at the log end, or behind it where compaction has left a gap. It needs mu and an active segment
+// roll begins a segment at the log end, or after a gap that follows it. It needs mu and an active segment
 // that is not empty or begins elsewhere. The new file is made first: if that fails, nothing has changed.
 func (l *Log) roll(baseOffset, now int64) error {
 	sealed := l.active()
@@ -97,6 +97,9 @@ func (l *Log) roll(baseOffset, now int64) error {
 	if err != nil {
 		return storageError(fmt.Sprintf("roll %s", l.topicPartition), err)
 	}
+	if sealed.state.Size == 0 { // retention never passes a segment without a time
+		sealed.state.FirstAppendedAt, sealed.state.LastAppendedAt = now, now
+	}
 	l.settleMaxTimestamp(sealed)
 	sealed.seal(next.baseOffset)
 	l.segments = append(l.segments, next)
@@ -106,7 +109,9 @@ func (l *Log) roll(baseOffset, now int64) error {
 	if l.producers.expire(now); l.config.Linked {
 		l.producers.expireCopied(now)
 	}
-	l.pendingStates = append(l.pendingStates, l.pendingStateOf(sealed, l.producers, next.baseOffset))
+	pending := l.pendingStateOf(sealed, l.producers, next.baseOffset)
+	pending.endsInGap = baseOffset > l.endOffset.Load()
+	l.pendingStates = append(l.pendingStates, pending)
 	l.env.metrics.rolls.Inc()
 	l.at.Load().request() // under every policy: what is sealed is flushed, so that start-up need not read it
 	return nil

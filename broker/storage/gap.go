@@ -1,0 +1,63 @@
+package storage
+
+import "math"
+
+// gap is what a leader knows of the offsets that it skips to reach AppendOptions.Ceiling.
+type gap struct {
+	start, end int64 // both 0 until a batch follows it
+	// announced says that the epoch file includes the leader's epoch, although that has no batch yet.
+	announced bool
+}
+
+// announceGap makes the start of the leader's epoch durable. Recovery would otherwise start the epoch at the batch
+// after the gap, and nobody who has lost records of the previous epoch would find the divergence.
+func (l *Log) announceGap(opts AppendOptions) error {
+	l.mu.Lock()
+	err := l.writable(opts)
+	announces := err == nil && l.epochs.assigned
+	if announces {
+		l.gap.announced, l.epochsStale = true, epochsAllStale
+	}
+	l.mu.Unlock()
+	if !announces {
+		return err
+	}
+	return l.Flush()
+}
+
+// forgetGap ends a leadership's gap. The next leader may have records of older epochs in its place. It needs mu.
+func (l *Log) forgetGap() {
+	if l.gap.announced {
+		l.epochsStale = epochsAllStale
+	}
+	l.gap = gap{}
+}
+
+// rollBefore starts a new segment if the next batch should not go into the active one. It starts at the log end, unless
+// an index cannot reach the batch from there: the previous segment then covers the gap, even if it is empty.
+func (l *Log) rollBefore(next noted, now int64) error {
+	if !l.shouldRoll(pendingRun{}, next, now) && l.active().fits(next.lastOffset) {
+		return nil
+	}
+	if end := l.endOffset.Load(); next.lastOffset-end <= math.MaxInt32 {
+		return l.roll(end, now)
+	}
+	return l.roll(next.baseOffset, now)
+}
+
+// saveGaps makes it durable where a segment starts above the end of the previous one. Recovery would otherwise take
+// that for a torn write, and truncate flushed batches.
+func (w *flushWork) saveGaps(l *Log) error {
+	for i := len(w.states) - 1; i >= 0; i-- {
+		if !w.states[i].endsInGap {
+			continue
+		}
+		for _, pending := range w.states[:i+1] {
+			if err := l.saveSealed(pending); err != nil {
+				return err
+			}
+		}
+		return l.env.syncStore()
+	}
+	return nil
+}
