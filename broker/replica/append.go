@@ -123,6 +123,9 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 	p.manager.options.Heavy.BeginLive(len(batch))
 	defer p.manager.options.Heavy.EndLive()
 	opts.LeaderEpoch = state.epoch
+	if !batch.IsControl() { // no client takes a marker for a record
+		opts.Ceiling = state.ceiling()
+	}
 	info, err := log.Append(batch, summary, opts)
 	if err != nil {
 		return Appended{}, fmt.Errorf("append to %s: %w", p.topicPartition, err)
@@ -143,6 +146,14 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 		RequiredOffset: info.EndOffset,
 		LeaderEpoch:    state.epoch,
 	}, nil
+}
+
+// ceiling returns the lowest offset for a new record, or 0. That of a linked partition waits for its promotion.
+func (s *leadership) ceiling() int64 {
+	if s.tier == nil || s.linked() || breakage.RestoreReusesOffsets {
+		return 0
+	}
+	return s.tier.Ceiling
 }
 
 // checkInsyncReplicas refuses acks=all when too few replicas are in sync.

@@ -140,6 +140,10 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return failed(fmt.Errorf("fetch %s from %d, below its log start offset %d: %w",
 			f.Partition.topicPartition, f.Offset, result.LogStartOffset, kafka.OffsetOutOfRange)), nil
 	}
+	if params.Follower == nil && f.Offset > log.EndOffset() && f.Offset <= f.Partition.state.Load().ceiling() {
+		result.AtEnd = true // the consumer has read lost records, and the next one will be at or after its offset
+		return result, nil
+	}
 	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
 	if params.Follower != nil && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
 		result.Epochs = epochsAhead(log, f)

@@ -80,8 +80,9 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 // tellShortfall says why the last N offsets were not N records: who asks for the newest ones counts on that many.
 func (r *Reading) tellShortfall(w io.Writer) {
 	if missing := r.total - r.met; missing > 0 && r.limit != 0 {
-		fmt.Fprintf(w, "firn: %d of these %d offsets have no record to show: it was removed by compaction, aborted, or is "+
-			"a transaction marker; use a larger number with -o to go further back\n", missing, r.total)
+		fmt.Fprintf(w, "firn: %d of these %d offsets have no record to show: it was removed by compaction, "+
+			"aborted, is a transaction marker, or was skipped after a loss of records; use a larger number with -o "+
+			"to go further back\n", missing, r.total)
 	}
 }
 
