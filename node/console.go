@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/admin/undo"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -57,7 +58,8 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
 		(&undo.API{
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
-			Place: placement{room: b.Logs.RoomForLogs}.Place,
+			Place:    placement{room: b.Logs.RoomForLogs}.Place,
+			Ceilings: checkpoint.UndoCeilings{Bucket: h.bucket, Logger: b.Logger}.Of,
 		}).Routes(),
 		p.reports.attached.Routes(),
 		(&groups.API{Cluster: cluster}).Routes(),

@@ -102,9 +102,14 @@ func (a *API) undoTopic(r *http.Request, c *call.Caller) (undone view.UndoneTopi
 	if err != nil {
 		return undone, err
 	}
+	groups, err := a.SavedOffsets(topic.ID)
+	if err != nil {
+		return undone, err
+	}
+	ceilings := a.Ceilings(ctx, img, deleted, groups)
 	_, err = a.Metadata.Propose(ctx, command.UndoDeletion{
 		ID: topic.ID, Name: undone.Topic, Partitions: partitions, ElapsedMs: a.Metadata.ElapsedMs(),
-		AcceptLoss: deleted.Pending(),
+		AcceptLoss: deleted.Pending(), Ceilings: ceilings,
 	})
 	if err != nil {
 		return undone, fmt.Errorf("bring back topic %s: %w", name, err)

@@ -23,6 +23,8 @@ type API struct {
 	Records  *hidden.Records
 	// SavedOffsets returns what groups had committed to a deleted topic.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
+	// Ceilings returns command.UndoDeletion.Ceilings for a topic with its saved offsets.
+	Ceilings func(context.Context, *image.Image, *image.DeletedTopic, []command.SavedGroup) []int64
 	// Place assigns the replicas of new partitions.
 	Place func(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
 }

@@ -1,0 +1,90 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// undoReadTimeout keeps an undo that has waited for last uploads below the timeout of the command line.
+const undoReadTimeout = 5 * time.Second
+
+// maxCommitted keeps a ceiling from overflowing. A group can commit any number, but no log gets this far.
+const maxCommitted = 1 << 52
+
+// UndoCeilings finds the ceilings of a deleted topic that comes back without its last records.
+type UndoCeilings struct {
+	Bucket objectstore.Bucket
+	Logger *slog.Logger
+}
+
+// Of returns command.UndoDeletion.Ceilings. An undo must also work while the bucket is unavailable, so it takes the
+// largest margin if the newest checkpoint cannot be read.
+func (u UndoCeilings) Of(ctx context.Context, img *image.Image, deleted *image.DeletedTopic,
+	groups []command.SavedGroup,
+) []int64 {
+	if img.FeatureLevel(command.Feature) < command.Level9 ||
+		!slices.ContainsFunc(deleted.Uploads, image.LastUpload.MayLackRecords) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, undoReadTimeout)
+	defer cancel()
+	newest, err := Read(ctx, u.Bucket, img.ClusterID)
+	if err == nil && len(newest.Damaged) > 0 {
+		err = errors.New(newest.Damaged[0])
+	}
+	var leastMargin int64
+	if err != nil {
+		leastMargin = MaxMargin
+		u.Logger.Warn("failed to read the high watermarks of a deleted topic; its new records skip the largest margin",
+			"topic", deleted.Topic.Name, "margin", leastMargin, "err", err)
+	}
+	return undoCeilings(deleted, newest.partitionsOfDeleted(deleted.Topic.ID), leastMargin, groups)
+}
+
+// partitionsOfDeleted returns the partitions of a topic in a checkpoint from before or after its deletion, or nil.
+func (c *Checkpoint) partitionsOfDeleted(id kafka.TopicID) []Partition {
+	if c == nil {
+		return nil
+	}
+	if topic := c.byID[id]; topic != nil {
+		return topic.Partitions
+	}
+	if i := slices.IndexFunc(c.Deleted, func(d DeletedTopic) bool { return d.Topic.ID == id }); i >= 0 {
+		return c.Deleted[i].Topic.Partitions
+	}
+	return nil
+}
+
+func undoCeilings(deleted *image.DeletedTopic, saved []Partition, leastMargin int64, groups []command.SavedGroup,
+) []int64 {
+	committed := map[int32]int64{}
+	for _, group := range groups {
+		if kafka.IsImportPosition(group.Name) {
+			continue
+		}
+		for _, offset := range group.Offsets {
+			committed[offset.Partition] = max(committed[offset.Partition], min(offset.Offset, maxCommitted))
+		}
+	}
+	ceilings := make([]int64, len(deleted.Uploads))
+	for i, p := range deleted.Topic.Partitions {
+		if !deleted.Uploads[i].MayLackRecords() {
+			continue
+		}
+		var watermark Watermark
+		if i < len(saved) {
+			watermark = saved[i].Watermark
+		}
+		watermark.Margin = max(watermark.Margin, leastMargin)
+		ceilings[i] = watermark.Ceiling(max(p.Tier.End, p.Tier.Ceiling, committed[int32(i)]))
+	}
+	return ceilings
+}
