@@ -174,7 +174,7 @@ func TestAnUndoOfRecordsListsAShareGroupAndDoesNotMoveIt(t *testing.T) {
 	})
 }
 
-func TestATableAndAShareGroupGetTheRecordsThatReuseOffsetsAfterALossyUndo(t *testing.T) {
+func TestATableAndAShareGroupGetTheNewRecordsAfterALossyUndo(t *testing.T) {
 	withFastTier(t, map[string]string{"firn.export.table": "web.t", "firn.export.interval.ms": "2000"}, func(c *cluster) {
 		c.batches("t", 0, 0, 20)
 		c.awaitUploadOfT()
@@ -188,8 +188,9 @@ func TestATableAndAShareGroupGetTheRecordsThatReuseOffsetsAfterALossyUndo(t *tes
 		c.deleteTopic("t")
 		c.undoTopic("t", `{"accept_loss":true}`)
 		c.breakBucket(nil)
+		ceiling := c.tierOfT().Ceiling
 		c.batches("t", 0, 20, 30)
-		expectEqual(t, "end", c.endOf("t", 0), 50)
+		expectEqual(t, "end", c.endOf("t", 0), ceiling+30)
 		c.acceptQueued("t", 30).Close()
 		c.awaitRows("web.t", 70)
 	})

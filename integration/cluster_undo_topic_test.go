@@ -78,8 +78,10 @@ func (c *cluster) expectWholeAgain(topic string, sent []*kgo.Record) {
 	for _, record := range sent {
 		record.Topic = topic
 	}
-	sent = append(slices.Clone(sent), c.batches(topic, 0, len(sent), 40)...)
-	expectSame(c.t, c.read(topic, 0, 0), sent)
+	next := max(int64(len(sent)), c.ceilingOf(topic))
+	added := c.batches(topic, 0, len(sent), 40)
+	expectEqual(c.t, "offset of the first new record", added[0].Offset, next)
+	expectSame(c.t, c.everything(topic, 0), slices.Concat(sent, added))
 	c.within(time.Minute, "all replicas are in sync", func() bool {
 		p := c.partition(topic)
 		return len(p.ISR) == len(p.Replicas)
