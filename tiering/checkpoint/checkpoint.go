@@ -100,7 +100,7 @@ func (t *Topic) image() *image.Topic {
 func (p *Partition) tier() *image.TierState {
 	return &image.TierState{
 		Start: p.Start, End: p.End, LeaderEpoch: p.LeaderEpoch, Version: p.Version, Segments: p.Segments, Bytes: p.Bytes,
-		Undo: p.Undo,
+		Undo: p.Undo, Ceiling: p.Ceiling,
 	}
 }
 
@@ -114,7 +114,7 @@ func (t *Topic) Tiered() bool {
 	return false
 }
 
-// Partition is what a checkpoint says of a partition. Of one that is not tiered that is its leader epoch only.
+// Partition is what a checkpoint says of a partition. One that is not tiered has no manifest and no offsets.
 type Partition struct {
 	LeaderEpoch kafka.LeaderEpoch
 	Tiered      bool
@@ -145,8 +145,10 @@ const (
 
 // Ceiling returns the first offset that no client can have seen, given the highest one that is known otherwise.
 func (w Watermark) Ceiling(seen int64) int64 {
-	return max(w.Offset, seen) + min(max(w.Margin, MinMargin), MaxMargin)
+	return max(w.Offset, seen) + w.margin()
 }
+
+func (w Watermark) margin() int64 { return min(max(w.Margin, MinMargin), MaxMargin) }
 
 // Group is a consumer group with what it has committed.
 type Group struct {

@@ -43,8 +43,9 @@ func (w *Writer) load(ctx context.Context) error {
 		}
 		w.roots = append(w.roots, root)
 	}
-	w.loaded = true
-	return nil
+	err = w.loadWatermarks(ctx)
+	w.loaded = err == nil
+	return err
 }
 
 // recordedOrOlder leaves out the roots after the newest recorded one, which an adoption gives up.

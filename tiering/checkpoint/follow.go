@@ -80,7 +80,11 @@ func (w *Writer) found(ctx context.Context, newest command.CheckpointID) error {
 // the checkpoint: all brokers hear of that by the metadata.
 func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte) ([]byte, error) {
 	c := command.NewCursor(question)
-	if version := c.Uint8(); version != questionVersion {
+	switch version := c.Uint8(); version {
+	case questionVersion:
+	case watermarksVersion:
+		return w.answerWatermarks(from, &c)
+	default:
 		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
 	}
 	index, reports := c.Uvarint(), list(&c, 1+minRefBytes, readReport)

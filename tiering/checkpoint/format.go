@@ -21,12 +21,12 @@ import (
 // package command: uvarints for counts, varints for numbers, 16 bytes for ids, a length before each string.
 //
 //	root:   cluster id, index (uvarint), id, written at, next producer id, settings of all brokers, list of (broker,
-//	        its settings), feature level, list of shards:
+//	        its settings), feature level, static settings, list of shards:
 //	        kind 1, number (uvarint), id, bytes of the object, checksum of the object 4, digest of the contents 16
 //	shard:  kind 1, number (uvarint), cluster id, and then
 //	  kind 1, topics: list of (id, name, settings, origins, number of partitions, replication factor),
 //	          list of (topic id, partition, leader epoch, tiered 1, and if it is: start, end, version, segments,
-//	          bytes, list of items in the form of the manifest)
+//	          bytes, list of items in the form of the manifest, undo, ceiling)
 //	  kind 2, groups: list of (name, settings, list of (topic, topic id, partition, offset, leader epoch, metadata,
 //	          time at which it expires, or 0))
 //	  kind 3, offsets: number of journals (uvarint), groups as in kind 2, without their settings
@@ -37,6 +37,7 @@ import (
 //	          list of (partition, offset, leader epoch, metadata, time at which it expires, or 0)))
 //	  kind 7, attachments: list of (cluster id, URL, pattern, prefix, list of command.AttachedTopic)
 //	  kind 9, links: list of links, list of (topic id, its link state)
+//	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at)
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -51,6 +52,9 @@ import (
 // Meanwhile they count for the groups of the other journals only, and their settings do not count.
 //
 // Shards of kind 5, and roots that name one, have version 4 at every feature level. Its fields are those of version 3.
+//
+// Version 5, from feature level 3, adds the undo. Version 6, from level 9, adds static settings, ceilings and kind 10.
+// No two roots share a shard of kind 10.
 //
 // An empty shard of kind 1, 2, 5 or 6 is left out.
 //
@@ -70,6 +74,7 @@ const (
 	shardOfErasures     shardKind = 8
 	shardOfAttachments  shardKind = 7
 	shardOfLinks        shardKind = 9
+	shardOfWatermarks   shardKind = 10
 )
 
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many
@@ -86,6 +91,7 @@ const (
 	versionOfLevel1 = 3
 	formatVersion   = 4 // the lowest that holds ACLs, credentials and quotas
 	versionOfLevel3 = 5
+	versionOfLevel9 = 6
 	digestSize      = 16
 )
 
@@ -141,6 +147,8 @@ func versionAt(level int16) int {
 	switch {
 	case level == 0:
 		return versionOfLevel0
+	case level >= command.Level9:
+		return versionOfLevel9
 	case level >= command.Level3:
 		return versionOfLevel3
 	}
@@ -187,9 +195,9 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
-	if version < oldestVersion || version > versionOfLevel3 {
+	if version < oldestVersion || version > versionOfLevel9 {
 		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d: %w",
-			version, oldestVersion, versionOfLevel3, ErrNewerFormat)
+			version, oldestVersion, versionOfLevel9, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {
@@ -220,6 +228,9 @@ func (r *Root) append(dst []byte) []byte {
 	}
 	if r.version() > versionOfLevel0 {
 		dst = binary.AppendVarint(dst, int64(r.FeatureLevel))
+	}
+	if r.version() >= versionOfLevel9 {
+		dst = command.AppendConfigs(dst, r.StaticConfigs)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.shards)))
 	for i := range r.shards {
@@ -254,6 +265,9 @@ func parseRoot(object []byte) (*Root, error) {
 		if root.FeatureLevel = c.Int16(); root.FeatureLevel < 0 || root.FeatureLevel == 0 && version == versionOfLevel1 {
 			c.Fail(fmt.Sprintf("feature level %d in version %d", root.FeatureLevel, version))
 		}
+	}
+	if version >= versionOfLevel9 {
+		root.StaticConfigs = c.Configs()
 	}
 	root.shards = list(&c, minRefBytes, readRef)
 	return root, c.Finish()

@@ -37,6 +37,11 @@ func sortRefs(refs []shardRef) {
 	})
 }
 
+// isLeftOut reports whether the shards of topics omit a topic.
+func (w *Writer) isLeftOut(topic *image.Topic) bool {
+	return topic.Attached() || w.options.Internal != nil && w.options.Internal(topic.Name)
+}
+
 // gatherTopics collects what belongs into some shards, but not the manifests.
 func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map[shardID]*shard {
 	shards := map[shardID]*shard{}
@@ -51,7 +56,7 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 	}
 	gatherErasures(img, at)
 	for _, topic := range slices.AppendSeq(gatherDeleted(img, at), img.Topics()) {
-		if topic.Attached() || w.options.Internal != nil && w.options.Internal(topic.Name) {
+		if w.isLeftOut(topic) {
 			continue
 		}
 		if s := at(shardOfTopic(topic.ID)); s != nil {
@@ -95,7 +100,7 @@ func (w *Writer) fill(s *shard) error {
 		}
 		p := &record.partition
 		p.Tiered, p.Start, p.End, p.Version = true, tier.Start, tier.End, tier.Version
-		p.Segments, p.Bytes, p.Items = tier.Segments, tier.Bytes, items
+		p.Segments, p.Bytes, p.Items, p.Ceiling = tier.Segments, tier.Bytes, items, tier.Ceiling
 		p.Undo = tier.Undo.Shifted(-w.options.Metadata.ElapsedMs())
 	}
 	slices.SortFunc(s.topics, func(a, b topicRecord) int { return bytes.Compare(a.topic.ID[:], b.topic.ID[:]) })

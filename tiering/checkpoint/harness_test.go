@@ -154,6 +154,7 @@ type world struct {
 	stopped  chan struct{}
 	random   byte
 	interval time.Duration
+	prepare  func(*Writer) // before it runs; may be nil
 }
 
 func inBubble(t *testing.T, body func(t *testing.T, w *world)) {
@@ -175,6 +176,9 @@ func (w *world) begin() {
 		Internal:    kafka.IsInternalTopic, Interval: w.interval, Level: levelIn,
 		NewID: func() kafka.UUID { w.random++; return kafka.UUID{0xee, 15: w.random} },
 	})
+	if w.prepare != nil {
+		w.prepare(w.writer)
+	}
 	img := w.meta.Image()
 	w.writer.Apply(img, image.Delta{Index: img.Index, Reset: true})
 	ctx, stop := context.WithCancel(context.Background())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -13,8 +14,8 @@ import (
 // ErrNewerFormat says that an intact object of a checkpoint cannot be read by this release.
 var ErrNewerFormat = errors.New("a newer release has written it")
 
-// Follower reads a cluster's checkpoints one after the other, and downloads only the shards that have changed. The zero
-// value is ready. It is not safe for concurrent use.
+// Follower reads a cluster's checkpoints one after the other, and downloads only the shards that have changed. It
+// leaves out the watermarks, which change every time. The zero value is ready. It is not safe for concurrent use.
 type Follower struct {
 	last   *Checkpoint
 	shards map[string][]byte // by key
@@ -35,7 +36,12 @@ func (f *Follower) Newest(ctx context.Context, bucket objectstore.Bucket, cluste
 		return f.last, nil
 	}
 	cache := &objectCache{Bucket: bucket, known: f.shards, used: map[string][]byte{}}
-	read, err := readAt(ctx, cache, cluster, newest)
+	root, err := readRoot(ctx, cache, cluster, newest)
+	if err != nil {
+		return nil, err
+	}
+	root.shards = slices.DeleteFunc(root.shards, holdsWatermarks)
+	read, err := readShards(ctx, cache, root)
 	if err != nil {
 		return nil, err
 	}

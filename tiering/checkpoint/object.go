@@ -65,6 +65,8 @@ func (k shardKind) String() string {
 		return "deleted topics"
 	case shardOfErasures:
 		return "erasures"
+	case shardOfWatermarks:
+		return "watermarks"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

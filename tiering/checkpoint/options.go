@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -70,6 +71,8 @@ type Options struct {
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Level is the feature level of the cluster, which says in which version everything is written.
 	Level func(*image.Image) int16
+	// Static has the settings that this node was started with. It is nil on a node that is not a broker.
+	Static settings.BrokerLookup
 	// Internal tells the topics that are made anew by a restore, and so are left out.
 	Internal func(topic string) bool
 	// Shared tells whether the other nodes of the cluster see the same bucket. Where they do not, there are no

@@ -137,25 +137,30 @@ func readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, 
 	if err != nil {
 		return nil, err
 	}
+	return readShards(ctx, bucket, root)
+}
+
+// readShards reads what a root names.
+func readShards(ctx context.Context, bucket objectstore.Bucket, root *Root) (*Checkpoint, error) {
 	shards := make([]*shard, len(root.shards))
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(readWorkers)
 	for i := range root.shards {
 		group.Go(func() error {
 			var err error
-			shards[i], err = readShard(groupCtx, bucket, cluster, &root.shards[i])
+			shards[i], err = readShard(groupCtx, bucket, root.ClusterID, &root.shards[i])
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		if errors.Is(err, objectstore.ErrNotFound) {
-			return nil, missingShard(ctx, bucket, object.Key, err)
+			return nil, missingShard(ctx, bucket, root.Key(), err)
 		}
 		return nil, err
 	}
 	checkpoint := &Checkpoint{Root: *root}
 	if err := checkpoint.join(shards); err != nil {
-		return nil, &CorruptError{Key: object.Key, Err: err}
+		return nil, &CorruptError{Key: root.Key(), Err: err}
 	}
 	return checkpoint, nil
 }
@@ -261,6 +266,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 	if total != 0 {
 		return fmt.Errorf("%d partitions are missing", total)
 	}
+	joinWatermarks(shards, byID)
 	if err := c.joinDeleted(shards, byID); err != nil {
 		return err
 	}

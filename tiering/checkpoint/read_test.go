@@ -84,8 +84,15 @@ func TestTheFormatIsForEver(t *testing.T) {
 			p.Undo.Hidden[0].End, p.Undo.Hidden[0].DueMs, p.Undo.CleanAfterMs = p.Start+1, 900, -1
 		}
 	}
+	static, marked := sampleRoot(9), sampleShards()[:1]
+	static.StaticConfigs = map[string]string{"log.retention.ms": "-1"}
+	marked[0].partitions[1].partition.Ceiling = 1_000_030
+	marked = append(marked, &shard{shardID: shardID{kind: shardOfWatermarks}, marks: []mark{{
+		kafka.TopicIDPartition{ID: id(0x20), Partition: 1}, 5, Watermark{true, 40, 2_000_000, 1_700_000_000_000},
+	}}})
 	for root, shards := range map[*Root][]*shard{
 		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
+		static: marked,
 	} {
 		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}
@@ -138,7 +145,7 @@ func expectObjects(t *testing.T, lines string, wantRoot *Root, wantShards []*sha
 		got, err := parseShard(data, ours, want.shardID)
 		must(t, err)
 		if diff := cmp.Diff(want, got, cmp.AllowUnexported(shard{}, shardID{}, topicRecord{}, partitionRecord{},
-			Checkpoint{})); diff != "" {
+			Checkpoint{}, mark{})); diff != "" {
 			t.Errorf("shard %d reads back differently (-want +got):\n%s", i, diff)
 		}
 	}

@@ -34,6 +34,7 @@ type shard struct {
 	links       Links
 	deleted     []DeletedTopic // with nothing of the topic but its id
 	erasures    []*image.Erasure
+	marks       []mark
 }
 
 // omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
@@ -76,6 +77,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return command.AppendList(dst, s.deleted, appendDeleted)
 	case shardOfErasures:
 		return command.AppendList(dst, s.erasures, command.AppendErasure)
+	case shardOfWatermarks:
+		return command.AppendList(dst, s.marks, appendMark)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.topics)))
 	for _, record := range s.topics {
@@ -108,6 +111,9 @@ func (p *Partition) append(dst []byte, version int) []byte {
 	dst = command.AppendItems(dst, p.Items)
 	if version >= versionOfLevel3 {
 		dst = command.AppendUndo(dst, command.Undo(p.Undo))
+	}
+	if version >= versionOfLevel9 {
+		dst = binary.AppendVarint(dst, p.Ceiling)
 	}
 	return dst
 }
@@ -165,6 +171,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.deleted = readDeleted(&c)
 	case shardOfErasures:
 		s.erasures = readErasures(&c)
+	case shardOfWatermarks:
+		s.marks = readMarks(&c)
 	default:
 		return nil, fmt.Errorf("shard kind %d is not supported by this release: %w", s.kind, ErrNewerFormat)
 	}
@@ -200,6 +208,9 @@ func readPartition(c *command.Cursor, version int) partitionRecord {
 		p.Segments, p.Bytes, p.Items = c.Int64(), c.Int64(), c.Items()
 		if version >= versionOfLevel3 {
 			p.Undo = image.Undo(c.Undo())
+		}
+		if version >= versionOfLevel9 {
+			p.Ceiling = c.Int64()
 		}
 	}
 	return record

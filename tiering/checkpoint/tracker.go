@@ -25,6 +25,7 @@ type tracker struct {
 	covered  uint64            // index up to which a checkpoint has all
 	awaited  uint64            // highest index that an upload of this broker has waited for
 	ordered  uint64            // highest index that another broker waits for
+	urgent   uint64            // index of the last change that must not wait for the interval
 	asked    int               // calls of flush
 	answered int               // as many of them have their checkpoint
 	reported map[uint32]report // by journal: what its coordinator has said last
@@ -53,6 +54,9 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 			close(t.started)
 		}
 		return false
+	}
+	if isUrgent(before, img, delta) {
+		t.urgent = delta.Index
 	}
 	for _, topic := range delta.TopicsCreated {
 		t.topicChanged(topic, delta.Index)

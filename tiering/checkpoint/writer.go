@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,15 +20,19 @@ import (
 )
 
 // Writer writes the checkpoints of a cluster, while this broker is its controller: one per interval if anything has
-// changed, and one at once after an undo or when an upload on any broker waits for it. On other brokers it writes the
-// offsets of the groups that they coordinate, and has the controller list them.
+// changed, and one at once after an undo or another urgent change, when an upload on any broker waits for it, or when a
+// log is about to outrun its margin. On other brokers it writes the offsets of the groups that they coordinate, and has
+// the controller list them. On every broker it reports the watermarks.
 type Writer struct {
 	options Options
 	metrics metrics
 	tracker *tracker
 	// succeeded is when a round last came to its end, or the writer was made.
 	succeeded atomic.Pointer[time.Time]
-	hurried   atomic.Bool // HurryOffsets was called since the last round
+	hurried   atomic.Bool   // HurryOffsets was called since the last round
+	urgent    chan struct{} // has a token after an urgent change
+	progress  progress
+	ledger    ledger
 
 	// The fields below are Run's alone.
 
@@ -57,7 +62,8 @@ func NewWriter(options Options) *Writer {
 		options.Now = time.Now
 	}
 	w := &Writer{options: options, metrics: newMetrics(options.Registerer), tracker: newTracker(),
-		reported: map[shardID]report{}}
+		reported: map[shardID]report{}, urgent: make(chan struct{}, 1),
+		ledger: ledger{interval: options.Interval, marks: map[kafka.TopicIDPartition]mark{}}}
 	w.succeeded.Store(new(time.Now()))
 	return w
 }
@@ -69,6 +75,9 @@ func (w *Writer) SinceSuccess() time.Duration { return time.Since(*w.succeeded.L
 func (w *Writer) Apply(img *image.Image, delta image.Delta) {
 	if undone := w.tracker.apply(img, delta); undone && img.Controller == w.options.BrokerID {
 		w.tracker.nudge()
+	}
+	if img.Controller == w.options.BrokerID && w.tracker.urges(delta) {
+		retry.Wake(w.urgent)
 	}
 	news := delta.ControllerChanged // whoever it is has to write
 	if img.Controller != w.options.BrokerID {
@@ -114,6 +123,10 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 	case <-ctx.Done():
 		return
 	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { w.paceUrgent(ctx) })
+	running.Go(func() { w.reportWatermarks(ctx) })
 	backoff := retry.Backoff{Min: retryMin, Max: w.options.Interval}
 	for {
 		err := w.round(ctx)
@@ -164,7 +177,7 @@ func (w *Writer) round(ctx context.Context) (err error) {
 	if w.hurried.Swap(false) {
 		w.offsetsAt = time.Time{}
 	}
-	if shared := w.options.Shared; shared != nil && !shared(w.options.Metadata.Image()) {
+	if !w.isShared(w.options.Metadata.Image()) {
 		return nil
 	}
 	if w.options.Ownership != nil {
@@ -191,6 +204,10 @@ func (w *Writer) round(ctx context.Context) (err error) {
 	return w.write(ctx)
 }
 
+func (w *Writer) isShared(img *image.Image) bool {
+	return w.options.Shared == nil || w.options.Shared(img)
+}
+
 // write makes a checkpoint if there is anything to say.
 func (w *Writer) write(ctx context.Context) (err error) {
 	if err := w.load(ctx); err != nil {
@@ -207,15 +224,21 @@ func (w *Writer) write(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if !changed {
-		if changed, err = w.isDue(next); err != nil {
+	marks, due, err := w.takeWatermarks(img, next, offsets)
+	if due = due || changed; !due && err == nil {
+		due, err = w.isDue(next)
+	}
+	if err != nil {
+		return err
+	}
+	if due {
+		if err := w.writeWatermarks(ctx, next, marks); err != nil {
 			return err
 		}
-	}
-	if changed {
 		if err := w.writeRoot(ctx, next); err != nil {
 			return err
 		}
+		w.ledger.save(&savedMarks{term: w.term, marks: marks, image: img})
 	}
 	if offsets {
 		w.offsetsAt = begun
@@ -276,7 +299,7 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 		ClusterID: w.options.ClusterID, Index: max(img.Index, last.Index), WrittenAt: w.options.Now().UnixMilli(),
 		NextProducerID: w.options.Metadata.Image().NextProducerID, BrokerConfigs: img.BrokerConfig(""),
 		ID: nextID(last.ID, w.term, w.options.NewID()), SingleBrokerConfigs: singleBrokers(img), FeatureLevel: d.level,
-		shards: d.list(),
+		StaticConfigs: w.staticConfigs(img, d.level), shards: d.list(),
 	}, d.changed, nil
 }
 
@@ -311,7 +334,7 @@ func (w *Writer) isDue(next *Root) (bool, error) {
 	last := w.newest()
 	if len(w.roots) == 0 || w.force || w.tracker.isOrdered(last.Index) || last.FeatureLevel != next.FeatureLevel ||
 		last.NextProducerID != next.NextProducerID || w.needsUnguarded() ||
-		!maps.Equal(last.BrokerConfigs, next.BrokerConfigs) ||
+		!maps.Equal(last.BrokerConfigs, next.BrokerConfigs) || !maps.Equal(last.StaticConfigs, next.StaticConfigs) ||
 		!maps.EqualFunc(last.SingleBrokerConfigs, next.SingleBrokerConfigs, maps.Equal[map[string]string]) {
 		return true, nil
 	}

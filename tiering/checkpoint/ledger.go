@@ -1,0 +1,205 @@
+package checkpoint
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// marginHalfLife is how fast a margin shrinks once the traffic has dropped. An hourly burst still finds half of it.
+const marginHalfLife = time.Hour
+
+// ledger has the watermarks that the controller knows.
+type ledger struct {
+	interval time.Duration // between two reports of an idle partition
+
+	mu    sync.Mutex // guards the fields below
+	marks map[kafka.TopicIDPartition]mark
+	saved *savedMarks // nil before this node's first checkpoint
+}
+
+// savedMarks are what the newest checkpoint has. They are never modified.
+type savedMarks struct {
+	term  uint64 // of the controller that wrote it
+	marks map[kafka.TopicIDPartition]mark
+	image *image.Image // with its ceilings
+}
+
+// protection is what a checkpoint knows of the offsets that a partition has used.
+type protection struct {
+	Watermark
+	pendingCeiling int64
+}
+
+// limit returns the ceiling that a restore would give the partition at least.
+func (p protection) limit(remoteEnd int64) int64 { return p.Ceiling(max(remoteEnd, p.pendingCeiling)) }
+
+// runsLow reports whether less than half of a report's margin is left, so that the next checkpoint must not wait for
+// the interval. A linked topic gets no ceiling.
+func (p protection) runsLow(img *image.Image, m mark) bool {
+	if m.Offset+m.margin()/2 <= p.limit(tierOf(img, m.tp).End) {
+		return false
+	}
+	topic, _ := img.HeadingByID(m.tp.ID)
+	return !topic.Linked()
+}
+
+// isBehind reports whether a report is worth a checkpoint. A later time or a smaller margin is not.
+func (p protection) isBehind(m mark) bool {
+	return !p.Known || p.Offset != m.Offset || p.margin() < m.margin()
+}
+
+// protection accepts a nil receiver, which knows nothing.
+func (s *savedMarks) protection(tp kafka.TopicIDPartition) protection {
+	if s == nil {
+		return protection{}
+	}
+	return protection{s.marks[tp].Watermark, tierOf(s.image, tp).Ceiling}
+}
+
+// savedIn returns nil unless this node has written a checkpoint in a term.
+func (l *ledger) savedIn(term uint64) *savedMarks {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.saved == nil || l.saved.term != term {
+		return nil
+	}
+	return l.saved
+}
+
+func (l *ledger) save(saved *savedMarks) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.saved = saved
+}
+
+// following returns the later one of two marks, with what is left of the earlier one's margin: a new leader does not
+// know the rate yet. If the log has become shorter, the margin also covers the lost offsets that no ceiling does.
+func (l *ledger) following(img *image.Image, earlier, later mark) mark {
+	// Time without reports says nothing about the traffic.
+	ageMs := min(max(later.ReportedAt-earlier.ReportedAt, 0), l.interval.Milliseconds())
+	kept := int64(float64(earlier.Margin) * math.Exp2(-float64(ageMs)/float64(marginHalfLife.Milliseconds())))
+	if earlier.Offset > later.Offset {
+		kept += max(earlier.Offset-max(later.Offset, tierOf(img, later.tp).Ceiling), 0)
+	}
+	later.Margin = min(max(later.Margin, kept), MaxMargin)
+	return later
+}
+
+func (m mark) precedes(other mark) bool {
+	return cmp.Or(cmp.Compare(m.epoch, other.epoch), cmp.Compare(m.Offset, other.Offset),
+		cmp.Compare(m.ReportedAt, other.ReportedAt)) < 0
+}
+
+// report takes in the marks of the partitions that a broker leads according to img, unless they were delayed.
+func (l *ledger) report(img *image.Image, from kafka.BrokerID, marks []mark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range marks {
+		p, found := img.PartitionByID(m.tp)
+		known := l.marks[m.tp]
+		if found && p.Leader == from && p.Epoch == m.epoch && (known.epoch != m.epoch || known.Offset <= m.Offset) {
+			l.marks[m.tp] = l.following(img, known, m)
+		}
+	}
+}
+
+// recall takes in the marks of a checkpoint, which may be older or newer than those that were reported to this node.
+func (l *ledger) recall(img *image.Image, marks []mark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range marks {
+		if known, found := l.marks[m.tp]; found && m.precedes(known) {
+			m = l.following(img, m, known)
+		}
+		l.marks[m.tp] = m
+	}
+}
+
+// snapshot forgets the partitions that can no longer be restored, and returns the marks of all others.
+func (l *ledger) snapshot(img *image.Image) map[kafka.TopicIDPartition]mark {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.marks, func(tp kafka.TopicIDPartition, _ mark) bool {
+		if p, found := img.PartitionByID(tp); found {
+			topic, _ := img.HeadingByID(tp.ID)
+			return !isTiered(topic.Configs, p)
+		}
+		_, deleted := img.DeletedPartition(tp)
+		return !deleted
+	})
+	return maps.Clone(l.marks)
+}
+
+// hear takes in a broker's report on the controller, and returns what the newest checkpoint has, or nil. The quorum
+// confirms the metadata after the logs were read, so no other leader had accepted records by the reported time.
+func (w *Writer) hear(from kafka.BrokerID, marks []mark) (*savedMarks, error) {
+	term, err := w.options.Quorum.Reign()
+	if err != nil {
+		return nil, err
+	}
+	now := w.options.Now().UnixMilli()
+	for i := range marks {
+		marks[i].ReportedAt = min(marks[i].ReportedAt, now) // the broker's clock may be ahead
+	}
+	w.ledger.report(w.options.Metadata.Image(), from, marks)
+	return w.ledger.savedIn(term), nil
+}
+
+// watermarksVersion is that of the rpc.Checkpoint request with which a leader reports, from feature level 9:
+//
+//	request:  version 2, list of watermarks as in a shard
+//	response: list of (known 1, offset, margin, pending ceiling) as in the newest checkpoint, in the order of the
+//	          request; empty if this controller has not written one
+const watermarksVersion = 2
+
+func encodeWatermarks(marks []mark) []byte {
+	return command.AppendList([]byte{watermarksVersion}, marks, appendMark)
+}
+
+func (w *Writer) answerWatermarks(from kafka.BrokerID, c *command.Cursor) ([]byte, error) {
+	marks := readMarks(c)
+	if err := c.Finish(); err != nil {
+		return nil, fmt.Errorf("invalid watermarks from broker %d: %w: %w", from, kafka.InvalidRequest, err)
+	}
+	saved, err := w.hear(from, marks)
+	if err != nil {
+		return nil, err
+	}
+	img := w.options.Metadata.Image()
+	var protections []protection
+	for _, m := range marks {
+		p := saved.protection(m.tp)
+		if p.runsLow(img, m) {
+			w.tracker.nudge()
+		}
+		if saved != nil {
+			protections = append(protections, p)
+		}
+	}
+	return command.AppendList(nil, protections, func(dst []byte, p protection) []byte {
+		dst = binary.AppendVarint(command.AppendBool(dst, p.Known), p.Offset)
+		return binary.AppendVarint(binary.AppendVarint(dst, p.Margin), p.pendingCeiling)
+	}), nil
+}
+
+// parseProtections reads the response to a report of count watermarks.
+func parseProtections(response []byte, count int) ([]protection, error) {
+	const minBytes = 4
+	c := command.NewCursor(response)
+	protections := list(&c, minBytes, func(c *command.Cursor) protection {
+		return protection{Watermark{Known: c.Bool(), Offset: c.Int64(), Margin: c.Int64()}, c.Int64()}
+	})
+	if len(protections) != 0 && len(protections) != count {
+		c.Fail(fmt.Sprintf("%d results for %d watermarks", len(protections), count))
+	}
+	return protections, c.Finish()
+}

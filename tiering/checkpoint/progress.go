@@ -1,0 +1,208 @@
+package checkpoint
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// sampleInterval is how soon the controller hears of a burst. It is also the timeout of a report.
+	sampleInterval = 5 * time.Second
+	// A margin is marginWindows times the offsets that the log has used in about the last rateWindow. That lasts for
+	// twenty minutes at a steady rate, and for ten if the rate doubles.
+	rateWindow    = time.Minute
+	marginWindows = 20
+	// outrunPatience leaves time for the checkpoint that a burst causes, also across an election of the controller.
+	outrunPatience = 30 * time.Second
+)
+
+// Logs returns the high watermark and the end offset of a log, if this broker leads it in a leader epoch. It must not
+// wait for a disk.
+type Logs func(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (highWatermark, end int64, leads bool)
+
+// SetLogs has the writer report the watermarks of the partitions that this broker leads. Call it before Run.
+func (w *Writer) SetLogs(logs Logs) { w.progress.logs = logs }
+
+// progress follows the tiered logs that this broker leads.
+type progress struct {
+	logs Logs
+
+	mu        sync.Mutex // guards the fields below; logs is called under it
+	led       map[kafka.TopicIDPartition]*ledLog
+	sampledAt time.Time
+}
+
+// ledLog is a log as of the last sample.
+type ledLog struct {
+	topic  string
+	linked bool // its offsets are the source's, so it has no traffic of its own and gets no ceiling
+	epoch  kafka.LeaderEpoch
+	// firstEnd is the end offset at the first sample in the epoch. The previous leader may have shown a high watermark
+	// up to there, which this one has yet to reach.
+	firstEnd           int64
+	end                int64
+	remoteEnd, ceiling int64
+	recent             float64 // used offsets, each weighted by its age
+	protection         protection
+	outrunSince        time.Time // zero while the log is protected
+}
+
+// advance takes in a sample, and returns the watermark. weight is that of the previous samples.
+func (l *ledLog) advance(tier *image.TierState, highWatermark, end int64, weight float64) Watermark {
+	ceiling := l.ceiling // it may have been cleared because the log has passed it
+	if tier != nil {
+		l.remoteEnd, l.ceiling, ceiling = tier.End, tier.Ceiling, max(ceiling, tier.Ceiling)
+	}
+	usedSince := func(offset int64) int64 {
+		switch {
+		case l.linked:
+			return 0
+		case end > ceiling: // the offsets of the gap were skipped
+			offset = max(offset, ceiling)
+		}
+		return max(end-offset, 0)
+	}
+	l.recent, l.end = l.recent*weight+float64(usedSince(l.end)), end
+	offset := max(highWatermark, l.firstEnd)
+	// Producers with acks=1 have seen the offsets above the high watermark.
+	margin := min(l.recent*marginWindows+float64(usedSince(offset)), MaxMargin)
+	return Watermark{Known: true, Offset: offset, Margin: int64(margin)}
+}
+
+// excess is how many offsets the log has used that a restore would use again.
+func (l *ledLog) excess() int64 {
+	if l.linked {
+		return 0
+	}
+	return max(l.end-l.protection.limit(l.remoteEnd), 0)
+}
+
+func (l *ledLog) noteOutrun(now time.Time) {
+	switch {
+	case l.excess() == 0:
+		l.outrunSince = time.Time{}
+	case l.outrunSince.IsZero():
+		l.outrunSince = now
+	}
+}
+
+// sampleLogs returns the watermarks of the tiered logs that this broker leads. unsaved reports whether any of them is
+// not known to be in a checkpoint.
+func (w *Writer) sampleLogs() (marks []mark, unsaved bool) {
+	p := &w.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	img, before := w.options.Metadata.Image(), p.led
+	if p.led = nil; p.logs == nil || w.options.Level(img) < command.Level9 || !w.isShared(img) {
+		return nil, false
+	}
+	now, reportedAt := time.Now(), w.options.Now().UnixMilli()
+	weight := math.Exp(-now.Sub(p.sampledAt).Seconds() / rateWindow.Seconds())
+	p.led, p.sampledAt = make(map[kafka.TopicIDPartition]*ledLog, len(before)), now
+	for topic := range img.Topics() {
+		if w.isLeftOut(topic) {
+			continue
+		}
+		for i, partition := range topic.Partitions {
+			if partition.Leader != w.options.BrokerID || !isTiered(topic.Configs, partition) {
+				continue
+			}
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			l := before[tp]
+			if l == nil {
+				l = &ledLog{epoch: kafka.NoLeaderEpoch}
+			}
+			p.led[tp] = l
+			highWatermark, end, leads := p.logs(tp, partition.Epoch)
+			if !leads {
+				continue
+			}
+			if l.epoch != partition.Epoch { // the log may have been replaced
+				l.epoch, l.firstEnd, l.end = partition.Epoch, end, end
+			}
+			l.topic, l.linked = topic.Name, topic.Linked()
+			m := mark{tp, l.epoch, l.advance(partition.Tier, highWatermark, end, weight)}
+			m.ReportedAt = reportedAt
+			l.noteOutrun(now)
+			marks, unsaved = append(marks, m), unsaved || !l.protection.Known || l.protection.Offset != end
+		}
+	}
+	return marks, unsaved
+}
+
+// reportWatermarks reports to the controller until ctx ends: at each sample until a checkpoint has every log's end, and
+// otherwise once an interval. It never waits for the bucket.
+func (w *Writer) reportWatermarks(ctx context.Context) {
+	var reportedAt time.Time
+	for retry.Sleep(ctx, min(sampleInterval, w.options.Interval)) == nil {
+		begun := time.Now()
+		marks, unsaved := w.sampleLogs()
+		if !unsaved && begun.Sub(reportedAt) < w.options.Interval {
+			continue
+		}
+		if err := w.sendWatermarks(ctx, marks); err != nil { // health reports it if that leaves a log unprotected
+			w.options.Logger.Debug("failed to report watermarks to the controller, retrying", "err", err)
+			continue
+		}
+		reportedAt = begun
+	}
+}
+
+func (w *Writer) sendWatermarks(ctx context.Context, marks []mark) error {
+	ctx, cancel := context.WithTimeout(ctx, sampleInterval)
+	defer cancel()
+	for some := range slices.Chunk(marks, maxMarks) {
+		response, err := w.options.Quorum.Ask(ctx, rpc.Checkpoint, encodeWatermarks(some))
+		if err != nil {
+			return err
+		}
+		protections, err := parseProtections(response, len(some))
+		if err != nil {
+			return err
+		}
+		w.progress.learn(some, protections)
+	}
+	return nil
+}
+
+// learn takes in what the newest checkpoint has of some reported logs.
+func (p *progress) learn(marks []mark, protections []protection) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	for i, saved := range protections {
+		if l := p.led[marks[i].tp]; l != nil {
+			l.protection = saved
+			l.noteOutrun(now)
+		}
+	}
+}
+
+// Outrun is a log whose end has passed the ceiling that a restore would give it.
+type Outrun struct {
+	Topic   string
+	Offsets int64 // above that ceiling
+	For     time.Duration
+}
+
+// Outrun returns such logs among those that this broker leads, in no order. A broker that has not learned what the
+// newest checkpoint has of a log assumes that it has nothing.
+func (w *Writer) Outrun() (outrun []Outrun) {
+	w.progress.mu.Lock()
+	defer w.progress.mu.Unlock()
+	for _, l := range w.progress.led {
+		if !l.outrunSince.IsZero() && time.Since(l.outrunSince) >= outrunPatience {
+			outrun = append(outrun, Outrun{Topic: l.topic, Offsets: l.excess(), For: time.Since(l.outrunSince)})
+		}
+	}
+	return outrun
+}
