@@ -58,7 +58,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		SavedOffsets: b.Meta.SavedOffsets,
 		Level:        func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
 		Internal:     kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
-		Now: b.Now,
+		Now: b.Now, Static: brokerSettings(&b.Config),
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
 	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
@@ -87,6 +87,14 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
 	})
 	return h, h.rewriter.Prepare()
+}
+
+// brokerSettings returns nil on a dedicated controller, whose file says nothing about the records.
+func brokerSettings(cfg *config.Config) settings.BrokerLookup {
+	if !isBroker(cfg) {
+		return nil
+	}
+	return cfg.Settings.Lookup
 }
 
 // rewriteDir returns the directory for temporary segments. The rewriter empties it at startup.

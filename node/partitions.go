@@ -80,6 +80,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.replicas = newReplicas(b, h, p)
 	parts.OnStop(p.replicas.Drain)
 	h.tier.SetReplicas(p.replicas)
+	h.checkpoints.SetLogs(p.ledOffsets)
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
@@ -149,6 +150,19 @@ func newReplicas(b *base.Base, h *history, p *partitions) *replica.Manager {
 		Seen:   func(tp kafka.TopicPartition) int64 { return p.coordinators.Applied(tp) },
 		Served: func() { p.coordinators.LeadJournals() },
 	})
+}
+
+// ledOffsets implements checkpoint.Logs.
+func (p *partitions) ledOffsets(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (
+	highWatermark, end int64, leads bool,
+) {
+	partition, err := p.replicas.PartitionByID(tp)
+	if err != nil || partition.CheckLeader(epoch) != nil {
+		return 0, 0, false
+	}
+	log, _ := partition.Log() // a leader has one
+	highWatermark, end = log.HighWatermark(), log.EndOffset()
+	return highWatermark, end, partition.CheckLeader(epoch) == nil // as a follower, it may have truncated the log
 }
 
 func newPeers(b *base.Base, deps Dependencies) *peers.Client {
