@@ -45,7 +45,15 @@ func (j *judge) bucket() {
 				": a restore from the bucket would lose the changes to topics, settings and committed offsets since then.",
 			"Check the log of {that node|those nodes} for the cause. Checkpoints need the object store and the metadata quorum.")
 	}
-	s, _ := j.nodesWith(func(r *Report) bool { return r.Bucket.Missing })
+	s := j.topicsWith(func(r *Report) []Trouble { return r.Outrun })
+	j.find("offsets_unprotected", view.Warning, s,
+		s.of("partition")+" {has|have} outrun the margin of the last checkpoint for "+span(s.longest)+
+			": a restore or recovery could give "+counted(int(s.amount), "offset")+" to other records, which readers "+
+			"with stored offsets would skip.",
+		"Make checkpoints succeed again: they need the object store and the metadata quorum, and the controller's "+
+			"log has the cause. If you restore or recover before that, reset the offsets that readers of these topics "+
+			"store outside firn.")
+	s, _ = j.nodesWith(func(r *Report) bool { return r.Bucket.Missing })
 	j.find("bucket_missing", view.Notice, s,
 		"The cluster has no object store, so it cannot use tiered storage and cannot be restored from a bucket.",
 		"Set `firn.object.store` to the same value on all nodes.")

@@ -69,6 +69,8 @@ type Report struct {
 	Corrupt []Trouble `json:",omitempty"`
 	// Disabling are the partitions that it leads and that keep remote segments although tiered storage is disabled.
 	Disabling []Trouble `json:",omitempty"`
+	// Outrun are the tiered partitions that it leads and that have used offsets which a restore would use again.
+	Outrun []Trouble `json:",omitempty"`
 	// Search is nil if the node has not looked for records of partitions without a leader.
 	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.

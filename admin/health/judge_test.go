@@ -124,6 +124,8 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[1].Bucket.Ahead = true }, "critical bucket_ahead", "`firn restore`"},
 		{func(f *Facts) { f.Reports[1].Bucket.Missing = true }, "notice bucket_missing", "`firn.object.store`"},
 		{func(f *Facts) { f.Reports[0].Bucket.CheckpointsLate = 3 * time.Hour }, "warning checkpoints_old", "on node 1 for 3 hours"},
+		{func(f *Facts) { f.Reports[0].Outrun = trouble("a") }, "warning offsets_unprotected",
+			"2 partitions of topic a have outrun the margin of the last checkpoint for 12 minutes"},
 		{func(f *Facts) { f.Reports[0].Uploads, f.Reports[1].Uploads = trouble("a"), trouble("b") }, "warning uploads_behind",
 			"Uploads of 4 partitions of topics a and b are 12 minutes behind: 60 MiB pending on brokers 1 and 2"},
 		{func(f *Facts) {

@@ -66,7 +66,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
-	report.Corrupt = w.corrupt(ctx)
+	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
 }
@@ -122,6 +122,14 @@ func (w *Watch) verified() health.Verified {
 		Whole: !progress.Running && progress.Err == "" && len(progress.Topics) == 0,
 		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]), Metadata: progress.Metadata, Earlier: progress.Earlier,
 	}
+}
+
+func (w *Watch) outrun() []health.Trouble {
+	outrun := troubles{}
+	for _, log := range w.Checkpoints.Outrun() {
+		outrun.add(health.Trouble{Name: log.Topic, Amount: log.Offsets, For: log.For})
+	}
+	return outrun.list()
 }
 
 // askBucket asks the object store who owns this cluster's part of it.
