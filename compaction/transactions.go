@@ -77,9 +77,11 @@ func (t *transactions) control(b record.Batch) (marker, error) {
 	switch kind {
 	case record.Abort:
 		aborting, ok := t.aborting[b.ProducerID()]
+		_, committed := t.committed[b.ProducerID()] // uploaded as such, before this marker replaced a lost one
 		delete(t.aborting, b.ProducerID())
+		delete(t.committed, b.ProducerID())
 		if !ok || !aborting.hasRecords {
-			return marker{idle: true}, nil
+			return marker{idle: !committed}, nil
 		}
 		return marker{aborted: &aborting.AbortedTransaction}, nil
 	case record.Commit:

@@ -78,7 +78,7 @@ type task struct {
 	limits    limits
 	cursor    cursor
 	checked   int64          // version of a tier state in which nothing is due
-	damaged   map[int64]bool // base offsets of objects that cannot be read; one more in a round at most
+	damaged   map[int64]bool // base offsets of objects that cannot be merged; one more in a round at most
 	backoff   retry.Backoff  // after failures
 	again     time.Time      // not before
 }
@@ -213,10 +213,16 @@ func (m *Merger) failed(t *task, err error) {
 	if errors.Is(err, storage.ErrSegmentsChanged) || !m.holds(t) {
 		return // something else came first: the next round plans anew
 	}
-	m.metrics.errors.Inc()
 	logger := m.options.Logger.With("partition", t.partition.TopicPartition().String(), "err", err)
 	var damaged *rewrite.DamagedError
-	if errors.As(err, &damaged) {
+	if errors.As(err, &damaged) && errors.Is(damaged.Err, rewrite.ErrUnmarkedAbort) {
+		t.damaged[damaged.BaseOffset] = true
+		logger.Info("remote segment stays separate; merging the adjacent segments without it",
+			"base", damaged.BaseOffset)
+		return
+	}
+	m.metrics.errors.Inc()
+	if damaged != nil {
 		t.damaged[damaged.BaseOffset] = true
 		logger.Warn("remote segment is corrupt or missing; merging the adjacent segments without it")
 		return

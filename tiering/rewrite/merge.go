@@ -1,12 +1,10 @@
 package rewrite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -22,7 +20,7 @@ import (
 // a quarter of what a store is asked at once.
 const mergeRequests = 16
 
-// DamagedError is an object that is missing, archived or not what it was, and so will stay.
+// DamagedError is an object that is missing, archived or not what it was, and so will stay, or has ErrUnmarkedAbort.
 type DamagedError struct {
 	BaseOffset int64
 	Err        error
@@ -45,23 +43,18 @@ func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) er
 	}
 	defer s.Abort()
 	s.wanted = func(logStart int64) bool { return logStart <= base && wanted() }
+	m := &merging{sink: s, unmarked: unmarkedAborts{}}
 	for len(old) > 0 {
 		n, bytes := 1, old[0].UnpackedBytes()
 		for ; n < len(old) && bytes+old[n].UnpackedBytes() <= readBytes; n++ {
 			bytes += old[n].UnpackedBytes()
 		}
-		if err := s.appendObjects(ctx, old[:n]); err != nil {
+		if err := m.appendObjects(ctx, old[:n]); err != nil {
 			return fmt.Errorf("merge [%d, %d): %w", base, end, err)
 		}
 		old = old[n:]
 	}
-	// Each object that a transaction reaches into has listed it.
-	slices.SortFunc(s.aborted, func(a, b segment.AbortedTransaction) int {
-		return cmp.Or(cmp.Compare(a.LastOffset, b.LastOffset), cmp.Compare(a.FirstOffset, b.FirstOffset))
-	})
-	s.aborted = slices.CompactFunc(s.aborted, func(a, b segment.AbortedTransaction) bool {
-		return a.LastOffset == b.LastOffset
-	})
+	s.aborted = m.aborted.byMarker()
 	return s.commit(ctx)
 }
 
@@ -85,8 +78,16 @@ func (l *Log) between(ctx context.Context, base, end int64) (entries []command.S
 	return entries, nil
 }
 
+// merging is a merge in progress.
+type merging struct {
+	sink     *Sink
+	aborted  abortedList
+	unmarked unmarkedAborts
+}
+
 // appendObjects reads objects side by side, and adds them in order.
-func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry) error {
+func (m *merging) appendObjects(ctx context.Context, entries []command.SegmentEntry) error {
+	s := m.sink
 	batches, tails := make([][]byte, len(entries)), make([]*segment.Tail, len(entries))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(mergeRequests)
@@ -105,7 +106,11 @@ func (s *Sink) appendObjects(ctx context.Context, entries []command.SegmentEntry
 		if err := s.Append(batches[i]); err != nil {
 			return err
 		}
-		s.aborted = append(s.aborted, tail.AbortedTransactions...)
+		listed := tail.Aborted(tail.BaseOffset, tail.EndOffset)
+		if err := m.unmarked.check(batches[i], listed); err != nil {
+			return &DamagedError{BaseOffset: tail.BaseOffset, Err: err}
+		}
+		m.aborted.add(tail.BaseOffset, tail.EndOffset, listed)
 	}
 	return nil
 }

@@ -148,26 +148,37 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 	if err != nil {
 		return nil, err
 	}
-	seen := map[storage.AbortedTransaction]bool{}
-	var all []storage.AbortedTransaction
+	var list abortedList
 	for _, entry := range segments {
-		if entry.EndOffset <= start || entry.BaseOffset >= end || entry.Flags&command.HasAbortedTransactions == 0 {
+		if entry.EndOffset <= start || entry.BaseOffset >= end {
 			continue
 		}
-		tail, err := l.tail(l.running, entry)
+		listed, err := l.listed(l.running, entry)
 		if err != nil {
 			return nil, told(l.confirmMissing(err))
 		}
-		for _, aborted := range tail.AbortedTransactions {
-			one := storage.AbortedTransaction(aborted)
-			if !seen[one] && one.FirstOffset < end && one.LastOffset >= start {
-				seen[one] = true
-				all = append(all, one)
-			}
+		list.add(entry.BaseOffset, entry.EndOffset, listed)
+	}
+	var all []storage.AbortedTransaction
+	for _, aborted := range list.all {
+		if aborted.FirstOffset < end && aborted.LastOffset >= start {
+			all = append(all, storage.AbortedTransaction(aborted))
 		}
 	}
 	sortByFirst(all)
 	return all, nil
+}
+
+// listed returns the aborted transactions of one object, by their first offsets.
+func (l *Log) listed(ctx context.Context, entry command.SegmentEntry) ([]segment.AbortedTransaction, error) {
+	if entry.Flags&command.HasAbortedTransactions == 0 {
+		return nil, nil
+	}
+	tail, err := l.tail(ctx, entry)
+	if err != nil {
+		return nil, err
+	}
+	return tail.Aborted(entry.BaseOffset, entry.EndOffset), nil
 }
 
 func (l *Log) key(item command.Item) string {

@@ -1,0 +1,101 @@
+package rewrite
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Readers filter the records of an object by that object's list of aborted transactions alone. After the loss of a
+// marker, adjacent lists differ about its offset, and may differ about the outcome. A rewrite must therefore not apply
+// an entry to the records of another object.
+
+// abortedList joins the lists of adjacent objects, with one entry for each transaction.
+type abortedList struct {
+	all      []segment.AbortedTransaction
+	begun    bool
+	reaching []int // the entries that reach past the last object
+}
+
+// add takes the entries of the next object, which covers [base, end), by their first offsets.
+func (l *abortedList) add(base, end int64, listed []segment.AbortedTransaction) {
+	before := make(map[int64]int, len(l.reaching))
+	for _, at := range l.reaching {
+		l.all[at].LastOffset = base - 1
+		before[l.all[at].ProducerID] = at
+	}
+	l.reaching = l.reaching[:0]
+	for _, t := range listed {
+		at, continues := before[t.ProducerID]
+		delete(before, t.ProducerID)
+		if continues && t.FirstOffset < base {
+			t.FirstOffset = l.all[at].FirstOffset
+			l.all[at] = t
+		} else {
+			if l.begun && !breakage.RestoreAbortsCommitted {
+				t.FirstOffset = max(t.FirstOffset, base)
+			}
+			at, l.all = len(l.all), append(l.all, t)
+		}
+		if t.LastOffset >= end {
+			l.reaching = append(l.reaching, at)
+		}
+	}
+	l.begun = true
+}
+
+// byMarker returns the entries in the order of a tail.
+func (l *abortedList) byMarker() []segment.AbortedTransaction {
+	return slices.SortedFunc(slices.Values(l.all), func(a, b segment.AbortedTransaction) int {
+		return cmp.Or(cmp.Compare(a.LastOffset, b.LastOffset), cmp.Compare(a.FirstOffset, b.FirstOffset))
+	})
+}
+
+// ErrUnmarkedAbort is the cause of a DamagedError for an intact object that cannot be merged with those before it. A
+// consumer drops a producer's records until it sees an abort marker, so no single list describes them.
+var ErrUnmarkedAbort = errors.New("committed records follow an unmarked aborted transaction of their producer")
+
+// unmarkedAborts are the producers whose aborted transaction has had no abort marker so far.
+type unmarkedAborts map[int64]bool
+
+// check takes the batches and the entries of the next object, and fails if a merge would hide some of its records.
+func (u unmarkedAborts) check(batches []byte, listed []segment.AbortedTransaction) error {
+	if len(u) == 0 && len(listed) == 0 {
+		return nil
+	}
+	entries := make([]record.AbortedTransaction, len(listed))
+	for i, t := range listed {
+		entries[i] = record.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
+	}
+	var alone record.ReadCommitted
+	alone.Reset(entries)
+	for len(batches) > 0 {
+		batch, rest, err := record.Next(batches)
+		if err != nil {
+			return err
+		}
+		for batches = rest; len(listed) > 0 && listed[0].FirstOffset <= batch.LastOffset(); listed = listed[1:] {
+			u[listed[0].ProducerID] = true
+		}
+		if alone.Visible(batch) && hasTransactionalRecords(batch) && u[batch.ProducerID()] {
+			return ErrUnmarkedAbort
+		}
+		if batch.IsControl() {
+			if kind, err := batch.ControlType(); err == nil && kind == record.Abort {
+				delete(u, batch.ProducerID())
+			}
+		}
+	}
+	for _, t := range listed {
+		u[t.ProducerID] = true
+	}
+	return nil
+}
+
+func hasTransactionalRecords(batch record.Batch) bool {
+	return batch.IsTransactional() && !batch.IsControl() && batch.Count() > 0
+}
