@@ -52,3 +52,40 @@ func (l *Log) StableOffsetAt(offset int64) (int64, error) {
 	}
 	return offset, nil
 }
+
+// OpenTransaction is a transaction whose marker is not in the log.
+type OpenTransaction struct {
+	ProducerID       int64
+	ProducerEpoch    int16
+	CoordinatorEpoch int32 // of the producer's last marker; −1 without one
+	FirstOffset      int64
+	LastOffset       int64 // of its last record
+}
+
+// OpenTransactions lists the open transactions, by their first offsets.
+func (l *Log) OpenTransactions() (open []OpenTransaction) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.producers.unstable {
+		if !t.isOpen() {
+			continue
+		}
+		p, last := l.producers.producers[t.producerID], t.firstOffset
+		if p.count > 0 {
+			last = max(last, p.batches[p.count-1].lastOffset)
+		}
+		open = append(open, OpenTransaction{
+			ProducerID: t.producerID, ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch,
+			FirstOffset: t.firstOffset, LastOffset: last,
+		})
+	}
+	return open
+}
+
+// IsUploaded reports whether the remote segments are known to cover a record of the transaction. It has then ended
+// before their upload, and the log has lost its marker. A transaction whose records are all below or above them may be
+// ongoing: a leader that copied the log after the deletion of its first records does not wait for it.
+func (t OpenTransaction) IsUploaded(remote RemoteRange) bool {
+	covers := func(offset int64) bool { return remote.StartOffset <= offset && offset < remote.EndOffset }
+	return covers(t.FirstOffset) || covers(t.LastOffset)
+}

@@ -57,6 +57,17 @@ func (s *Source) nextBatch(ctx context.Context) (record.Batch, error) {
 	return batch, nil
 }
 
+// seek moves a source that has read nothing to the batch at a position.
+func (s *Source) seek(ctx context.Context, position int64) error {
+	skipped := position % s.tail.ChunkBytes
+	s.next = position - skipped
+	if err := s.fill(ctx, int(skipped)); err != nil {
+		return err
+	}
+	s.buffer = s.buffer[skipped:]
+	return nil
+}
+
 // Close gives the memory back.
 func (s *Source) Close() { s.buffer, s.memory = nil, nil }
 

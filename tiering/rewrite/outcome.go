@@ -1,0 +1,106 @@
+package rewrite
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// WasCommitted returns the outcome of an uploaded transaction whose marker is lost. It was committed unless an object
+// lists it as aborted. Compaction removes that entry with the records, so a transaction without any counts as aborted:
+// another replica may still have them, and if they were committed, later records have replaced them.
+func (r *Rewriter) WasCommitted(ctx context.Context, tp kafka.TopicIDPartition, t storage.OpenTransaction) (
+	bool, error,
+) {
+	topic, found := r.options.Metadata.Image().HeadingByID(tp.ID)
+	if !found {
+		return false, kafka.UnknownTopicID
+	}
+	l := &Log{Rewriter: r, tp: tp, topic: topic}
+	entries, err := l.segmentsFrom(ctx, t.FirstOffset)
+	if err != nil {
+		return false, err
+	}
+	for i, entry := range slices.Backward(entries) {
+		listed, err := l.listsAborted(ctx, entry, t)
+		// The newest object knows the outcome too, so the permanent loss of an older one does not block the partition.
+		if listed || err != nil && (i == len(entries)-1 || !isDamage(err)) {
+			return false, err
+		}
+	}
+	for _, entry := range entries {
+		if entry.BaseOffset > t.LastOffset {
+			break
+		}
+		has, err := l.mayHaveRecords(ctx, entry, t)
+		if has || isDamage(err) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+func isDamage(err error) bool { return errors.As(asDamage(0, err), new(*DamagedError)) }
+
+// segmentsFrom lists the segments of the log that end above an offset.
+func (l *Log) segmentsFrom(ctx context.Context, offset int64) (entries []command.SegmentEntry, err error) {
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	if err != nil {
+		return nil, err
+	}
+	for entry, err := range tree.Segments(ctx, max(offset, tree.Start), tree.End) {
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, entry)
+	}
+	return entries, nil
+}
+
+func (l *Log) listsAborted(ctx context.Context, entry command.SegmentEntry, t storage.OpenTransaction) (bool, error) {
+	listed, err := l.listed(ctx, entry)
+	return slices.ContainsFunc(listed, func(a segment.AbortedTransaction) bool {
+		return a.ProducerID == t.ProducerID && a.FirstOffset <= t.LastOffset && a.LastOffset >= t.FirstOffset
+	}), err
+}
+
+// mayHaveRecords reports whether an object has a record of a transaction, or has lost one to corruption. It reads no
+// data if the object is known to cover such a record and has no gaps.
+func (l *Log) mayHaveRecords(ctx context.Context, entry command.SegmentEntry, t storage.OpenTransaction) (bool, error) {
+	tail, err := l.tail(ctx, entry)
+	if err != nil {
+		return false, err
+	}
+	covers := t.IsUploaded(storage.RemoteRange{StartOffset: entry.BaseOffset, EndOffset: entry.EndOffset})
+	if _, lost := tail.FirstLost(t.FirstOffset, t.LastOffset+1); lost ||
+		covers && tail.RecordCount == entry.EndOffset-entry.BaseOffset {
+		return true, nil
+	}
+	source := &Source{log: l, key: l.key(entry), tail: tail, unit: readUnit(tail)}
+	if err := source.seek(ctx, tail.Position(max(t.FirstOffset, entry.BaseOffset))); err != nil {
+		return false, err
+	}
+	for {
+		switch batch, err := source.nextBatch(ctx); {
+		case err == io.EOF, err == nil && batch.BaseOffset() > t.LastOffset:
+			return false, nil
+		case err != nil:
+			return false, err
+		case batch.LastOffset() < t.FirstOffset:
+		case batch.ProducerID() == t.ProducerID && hasTransactionalRecords(batch):
+			return true, nil
+		}
+	}
+}
