@@ -278,7 +278,7 @@ func (w *worker) holdBack() {
 func fetched(one *kmsg.FetchResponseTopicPartition) replica.Fetched {
 	answer := replica.Fetched{
 		Records: one.RecordBatches, HighWatermark: one.HighWatermark, LogStartOffset: one.LogStartOffset,
-		Cleaned: wire.Cleaned(&one.UnknownTags),
+		LastStableOffset: one.LastStableOffset, Cleaned: wire.Cleaned(&one.UnknownTags),
 	}
 	if one.ErrorCode != 0 {
 		answer.Err = kafka.Errno(one.ErrorCode)

@@ -38,6 +38,8 @@ type Fetched struct {
 	// Diverging is set instead of records where the leader's log is another than the follower's: the newest epoch that
 	// both may have, and where it ends in the leader's.
 	Diverging *storage.EpochEndOffset
+	// LastStableOffset shows whether the leader knows a transaction that is open here.
+	LastStableOffset int64
 }
 
 // NextFetch is what the partition wants from its leader. Under group commit it first waits for the disk, as the leader
@@ -112,6 +114,7 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 // followBorders takes over how far the leader's log is committed, and where it begins.
 func (p *Partition) followBorders(log *storage.Log, answer Fetched) error {
 	p.leaderHighWatermark.Store(answer.HighWatermark)
+	p.noteLeaderStable(log, answer)
 	p.followHighWatermark()
 	if p.state.Load().tier != nil {
 		return nil // its start comes with the metadata

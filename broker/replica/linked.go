@@ -77,7 +77,8 @@ func (p *Partition) EndCopiedTransactions() error {
 	}
 	for _, producer := range log.Producers() {
 		first := producer.TxnStartOffset
-		if first < 0 || !state.linked() && (first >= cut.Offset || log.EpochAt(first) >= cut.Epoch) {
+		if first < 0 || !state.linked() && (first >= cut.Offset || log.EpochAt(first) >= cut.Epoch) ||
+			state.awaitsMarker(log, producer.ProducerID) {
 			continue
 		}
 		end := record.EndMarker{Type: record.Abort, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)}

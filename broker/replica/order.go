@@ -92,10 +92,16 @@ func (f *firstBatches) mayOvertake(batch record.Batch, now time.Time) bool {
 	return now.Sub(f.elected) < retryWindow && len(f.awaited) < maxAwaitedRetries
 }
 
-// checkOrder rejects a batch that may overtake an earlier one of its producer. Unlike OUT_OF_ORDER_SEQUENCE_NUMBER, the
-// error is retriable for every client even if there is no earlier one.
+// checkOrder rejects a batch that may overtake an earlier one of its producer, or its lost marker. Unlike
+// OUT_OF_ORDER_SEQUENCE_NUMBER, the error is retriable for every client even if there is no earlier one.
 func (p *Partition) checkOrder(batch record.Batch) error {
-	if !p.first.active.Load() || !batch.HasProducerID() || batch.BaseSequence() <= 0 ||
+	if !batch.HasProducerID() {
+		return nil
+	}
+	if err := p.checkMarked(p.state.Load(), batch.ProducerID(), kafka.NotEnoughReplicas); err != nil {
+		return err
+	}
+	if !p.first.active.Load() || batch.BaseSequence() <= 0 ||
 		!p.first.mayOvertake(batch, time.Now()) || p.log.HasProducer(batch.ProducerID()) {
 		return nil
 	}

@@ -42,6 +42,7 @@ type Partition struct {
 	first       firstBatches
 
 	leaderHighWatermark atomic.Int64 // as the leader told it last, where this broker follows
+	leaderStable        atomic.Int64 // the leader's last stable offset; 0 while this follower is behind
 	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes
 	superseded          atomic.Int32 // a leader epoch in which another broker leads, whatever state says
 	repeated            atomic.Int64 // how far the metadata's DeleteRecords covered the log when this leader began

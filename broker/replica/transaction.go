@@ -54,8 +54,8 @@ type Marker struct {
 
 // WriteMarkers appends markers and waits until they are committed, at most for the timeout. It answers each with nil or
 // an error that carries Kafka's code: UNKNOWN_TOPIC_OR_PARTITION, INVALID_PRODUCER_EPOCH for one that comes late,
-// TRANSACTION_COORDINATOR_FENCED, and those of any append with acks=all. To write a marker again does no harm. When ctx
-// ends first, what is not committed has its error.
+// TRANSACTION_COORDINATOR_FENCED, CONCURRENT_TRANSACTIONS while the producer has a LostMarker, and those of any append
+// with acks=all. To write a marker again does no harm. When ctx ends first, what is not committed has its error.
 func (m *Manager) WriteMarkers(ctx context.Context, markers []Marker, timeout time.Duration) []error {
 	appended := m.AppendMarkers(markers, timeout)
 	select {
@@ -124,6 +124,9 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if err := p.checkInsyncReplicas(state); err != nil {
 		return CommitItem{}, err
 	}
+	if err := p.checkMarked(state, marker.ProducerID, kafka.ConcurrentTransactions); err != nil {
+		return CommitItem{}, err
+	}
 	batch := record.NewEndMarker(marker.ProducerID, marker.ProducerEpoch, log.NowMs(),
 		record.EndMarker{Type: marker.Type, CoordinatorEpoch: marker.CoordinatorEpoch})
 	appended, err := p.appendOwn(log, state, batch, storage.AppendOptions{TransactionVersion: marker.TransactionVersion})
@@ -141,6 +144,7 @@ type OpenTransaction struct {
 }
 
 // OpenTransactions are those of the partitions that this broker leads, where they hold up readers of committed records.
+// Those whose outcome is in the remote segments are left out: see LostMarkers.
 func (m *Manager) OpenTransactions() (open []OpenTransaction) {
 	for _, p := range m.Partitions() {
 		log, state, err := p.leading(kafka.NoLeaderEpoch)
@@ -148,7 +152,7 @@ func (m *Manager) OpenTransactions() (open []OpenTransaction) {
 			continue
 		}
 		for _, producer := range log.Producers() {
-			if producer.TxnStartOffset >= 0 {
+			if producer.TxnStartOffset >= 0 && !state.awaitsMarker(log, producer.ProducerID) {
 				open = append(open, OpenTransaction{
 					TopicPartition: p.topicPartition, LeaderEpoch: state.epoch, FirstOffset: producer.TxnStartOffset,
 					ProducerID: producer.ProducerID, ProducerEpoch: producer.Epoch, CoordinatorEpoch: producer.CoordinatorEpoch,
