@@ -66,6 +66,7 @@ type Coordinators struct {
 	undo           *undo
 	journals       []journals
 	leaders        *leaders
+	markers        markers
 	topics         atomic.Pointer[topics] // as groups see them
 	groupIntervals atomic.Pointer[groupIntervals]
 	leading        sync.Mutex // held while the coordinators are told which journals are led
@@ -83,6 +84,9 @@ type journals struct {
 // New makes the coordinators. They lead no journal before the first Apply.
 func New(options Options) *Coordinators {
 	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
+	c.markers = markers{
+		broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, leaders: c.leaders,
+	}
 	c.undo = newUndo(options.Saved, options.Recommitted)
 	img := options.Metadata.Image()
 	c.topics.Store(&topics{img})
@@ -106,10 +110,7 @@ func New(options Options) *Coordinators {
 	c.Transactions = txn.New(txn.Options{
 		Store:  store{options.Views},
 		Logger: options.Logger, Registerer: options.Registerer,
-		ProducerIDs: options.ProducerIDs, Config: options.Transactions, Now: options.Now,
-		Markers: markers{
-			broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, leaders: c.leaders,
-		},
+		ProducerIDs: options.ProducerIDs, Config: options.Transactions, Now: options.Now, Markers: c.markers,
 	})
 	c.journals = []journals{
 		{kafka.GroupMetadataTopic, c.Groups.Runtime(), options.GroupCodec, map[int32]*replica.Partition{}},
