@@ -40,6 +40,9 @@ func (n *Node) run() {
 	parts.Run("packing", p.repacker.Run)
 	if !b.Restoring {
 		parts.Run("erasures", p.eraser.Run)
+		parts.Run("lost markers", func(ctx context.Context) error {
+			return p.coordinators.ReplaceLostMarkers(ctx, h.rewriter.WasCommitted)
+		})
 	}
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
