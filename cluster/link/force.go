@@ -35,7 +35,7 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 		}
 	}
 	view := p.askLostSource(ctx, others)
-	p.result.Transactions = final.transactions(p.topics)
+	p.result.Transactions = slices.DeleteFunc(final.transactions(p.topics), p.keepsOutcome)
 	decisions := p.decisions(ctx, view, final, func(tp kafka.TopicPartition) time.Time {
 		if r := copied[tp]; r.CaughtUp {
 			return collectedAt.Add(-max(r.Behind, r.SinceContact))
@@ -46,6 +46,18 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 	maps.Copy(copied, final)
 	p.warnOfTorn(copied, slices.Concat(p.topics, others), view)
 	return nil, p.store(ctx, final, view)
+}
+
+// keepsOutcome reports a transaction that was uploaded before its marker was lost. Its leader ends it.
+func (p *promotion) keepsOutcome(open Transaction) bool {
+	partition, found := p.Metadata.Image().Partition(open.TopicPartition)
+	if !found || partition.Tier == nil || partition.Tier.Segments == 0 ||
+		open.FirstOffset < partition.Tier.Start || open.FirstOffset >= partition.Tier.End {
+		return false
+	}
+	p.warn("the transaction of producer %d in %s keeps the outcome that it has in tiered storage", open.ProducerID,
+		open.TopicPartition)
+	return true
 }
 
 // askLostSource reads the ends and the groups' offsets from whatever part of the source responds.
