@@ -197,6 +197,10 @@ func writeAbort(client *cli.Session, topics kadm.TopicsSet, producer kadm.Descri
 		CoordinatorEpoch: max(producer.CoordinatorEpoch, 0), Topics: topics}
 	answers, err := client.Admin.WriteTxnMarkers(client.Ctx, marker)
 	answers.EachPartition(func(answer kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, answer.Err) })
+	if errors.Is(err, kerr.ConcurrentTransactions) {
+		return errors.New("it has already ended, and the leader is reading its outcome from tiered storage: " +
+			"if it stays open, check the object store and the leader's log")
+	}
 	return cli.BrokerFailure(err)
 }
 
