@@ -47,8 +47,10 @@ type Result struct {
 	// AsOf is a time such that the destination has all wanted records that were committed before it. The time since then
 	// is the lag. It is zero if the run failed before it got there, or is waiting.
 	AsOf time.Time
-	// Diverged are offsets whose rows a table keeps, although the log has lost their records and reuses them.
+	// Diverged are offsets whose rows the destination keeps, although the log has lost their records.
 	Diverged []Range
+	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
+	Unverified []Range
 	// Waiting are deleted records that an undo can still bring back. A table does not continue past them until then.
 	Waiting []Range
 }
@@ -97,6 +99,10 @@ func (e *Export) all(ctx context.Context, topic Topic, request Request, result *
 		if err == nil && plan.Number != 0 {
 			err = e.finish(ctx, topic, plan, request.Jobs, result)
 		}
+		if errors.Is(err, errLogChanged) && stale < maxStalePlans {
+			stale++
+			continue
+		}
 		if errors.Is(err, errStale) && stale < maxStalePlans {
 			if stale++; plan != nil {
 				err = e.drop(ctx, topic, plan, err)
@@ -132,9 +138,9 @@ func (e *Export) finish(ctx context.Context, topic Topic, plan *Plan, jobs int, 
 			return err
 		}
 		topic.Release()
-		if result.Add(totals); plan.Table != nil {
-			result.Diverged = append(result.Diverged, plan.Table.Diverged...)
-		}
+		result.Add(totals)
+		result.Diverged = append(result.Diverged, plan.Lost()...)
+		result.Unverified = append(result.Unverified, plan.Unverified...)
 		result.Commits, result.Layout = result.Commits+1, plan.Layout
 		return nil
 	}
@@ -218,12 +224,7 @@ func (e *Export) accept(last *Plan, request Request) error {
 }
 
 func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Request) (plan *Plan, err error) {
-	if e.Table != nil {
-		plan, err = e.planTable(ctx, topic, last, request)
-	} else if err = topic.Complete(ctx, last, &request); err == nil {
-		plan, err = e.Plan(ctx, last, request)
-	}
-	if err != nil || plan.Number == 0 {
+	if plan, err = e.planNext(ctx, topic, last, request); err != nil || plan.Number == 0 {
 		if topic.Release(); err == nil && e.Table != nil && last != nil && plan.Layout.Maintain != last.Layout.Maintain {
 			err = e.Table.remember(ctx, plan)
 		}

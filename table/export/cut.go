@@ -15,12 +15,20 @@ const (
 	maxRanges = 1 << 20
 )
 
-// withSizes covers a range with parts that have sizes: its objects, and estimates for the rest.
-func withSizes(r Range, objects []Range, bytesPerOffset float64) (parts []Range) {
-	estimate := func(to int64) {
+// withSizes covers a range with parts that have sizes: its objects, and estimates for the rest. Only the filled parts
+// of that have records.
+func withSizes(r Range, objects, filled []Range, bytesPerOffset float64) (parts []Range) {
+	add := func(to int64, each float64) {
 		if r.From < to {
-			parts = append(parts, Range{r.Partition, r.From, to, int64(float64(to-r.From) * bytesPerOffset)})
+			parts, r.From = append(parts, Range{r.Partition, r.From, to, int64(float64(to-r.From) * each)}), to
 		}
+	}
+	estimate := func(to int64) {
+		for _, part := range filled {
+			add(min(part.From, to), 0)
+			add(min(part.To, to), bytesPerOffset)
+		}
+		add(to, 0)
 	}
 	for _, object := range objects {
 		estimate(object.From)

@@ -89,8 +89,9 @@ func lostEnds(table *iceberg.Table, diverged []Range) (ends Marks) {
 }
 
 func (x *erasing) findLost(ctx context.Context) error {
-	diverged, _, err := x.divergences(ctx, x.last.Table.Next)
-	x.lost = lostEnds(x.Table.loaded, diverged)
+	marks, histories := x.last.marks(x.last.TopicID)
+	found, err := x.compare(ctx, marks, histories)
+	x.lost = lostEnds(x.Table.loaded, found.lost)
 	if err == nil && x.Lineage != nil {
 		x.epochEnds, err = x.Lineage.EpochEnds(ctx, x.Epochs)
 	}

@@ -34,6 +34,9 @@ var errEnough = errors.New("enough records have been read")
 // glanceAt reads the sample of some ranges.
 func glanceAt(ctx context.Context, source Source, ranges []Range) ([]glance, error) {
 	chosen := min(len(ranges), samplePartitions)
+	if chosen == 0 {
+		return nil, nil
+	}
 	most := int64(sampleRecords / chosen / placesInRange)
 	var glances []glance
 	for i := range chosen {
@@ -57,7 +60,8 @@ func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes i
 	var it record.Iterator
 	_, err := readPastGaps(ctx, source, Reading{g.Range, true}, func(batch record.Batch, wanted Range) error {
 		g.stored += int64(len(batch))
-		g.offsets += batch.NextOffset() - min(batch.BaseOffset(), wanted.From) // holes of compaction count
+		hole := min(max(batch.BaseOffset()-wanted.From, 0), leastHole) // those of compaction count
+		g.offsets += hole + batch.NextOffset() - batch.BaseOffset()
 		if err := it.Reset(batch); err != nil {
 			return err
 		}

@@ -41,6 +41,7 @@ type job struct {
 	later      laterDays
 	decoder    upsert.Decoder              // nil if values are used as they are
 	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
+	intact     map[int32]int64             // up to which the logs are those of a plan for plain files
 
 	at   Range
 	made receipt
@@ -85,7 +86,7 @@ func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
 		return before.Totals, nil
 	}
 	j.at, j.made = r, receipt{Sizes: map[string]int64{}}
-	if err := j.read(ctx); err != nil {
+	if err := j.readIntact(ctx); err != nil {
 		return Totals{}, err
 	}
 	if err := j.endFile(ctx); err != nil {
@@ -103,9 +104,9 @@ func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
 	return j.made.Totals, j.Work().write(ctx, receiptKey(j.plan, r), j.made)
 }
 
-func (j *job) read(ctx context.Context) (err error) {
+func (j *job) read(ctx context.Context, r Range) (err error) {
 	left := j.at.Bytes
-	j.made.Gaps, err = readPastGaps(ctx, j.Source, Reading{Range: j.at}, func(batch record.Batch, wanted Range) error {
+	j.made.Gaps, err = readPastGaps(ctx, j.Source, Reading{Range: r}, func(batch record.Batch, wanted Range) error {
 		step := min(left, int64(len(batch)))
 		left -= step
 		j.Progress.Done.Add(step)

@@ -1,16 +1,18 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"time"
+
+	"github.com/firnlog/firn/internal/records"
 )
 
-// Lineage is what a table needs to tell whether a log has lost records: its leader epochs (KIP-320), and its start.
+// Lineage is what an export needs to tell whether a log has lost records: its leader epochs (KIP-320), and its start.
 type Lineage interface {
 	// LeaderEpochs returns the current epoch of each partition that has one.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
@@ -23,40 +25,35 @@ type Lineage interface {
 }
 
 // EpochEnd is the newest epoch of a log that is not above a requested one, and the offset at which it ends.
-type EpochEnd struct {
-	Epoch  int32
-	Offset int64
-}
+type EpochEnd = records.EpochEnd
 
 // ErrSuperseded says that the cluster is not the one that a table follows any more.
 var ErrSuperseded = errors.New("another cluster was restored from this one and has taken its place, so nothing is " +
 	"exported: connect to that cluster")
 
-// planTable makes the plan that follows a table's position, which may be nil.
-func (e *Export) planTable(ctx context.Context, topic Topic, last *Plan, request Request) (*Plan, error) {
-	table, from := &TablePlan{PlannedMs: time.Now().UnixMilli(), From: Marks{}, Next: Marks{}}, last
-	if last != nil {
-		table.Previous = last.ID
-		maps.Copy(table.Next, last.Table.Next)
-	}
-	// The epochs come first. If a leader changes afterwards, Verify rejects the plan.
-	leaders, err := e.leaders(ctx, table.Next)
+// errLogChanged says that a plan for plain files must be made or resumed again.
+var errLogChanged = errors.New("a leader has changed meanwhile, so run the command again")
+
+// planNext makes the plan that follows a committed one, which may be nil. It starts where the log has diverged.
+func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request Request) (*Plan, error) {
+	plannedMs, id := time.Now().UnixMilli(), request.TopicID.Hex()
+	// The epochs come first. If a leader changes afterwards, verify rejects the plan.
+	logs, err := e.trace(ctx, last, id)
 	if err != nil {
 		return nil, err
 	}
-	var checked map[int32]EpochEnd
-	if table.Diverged, checked, err = e.divergences(ctx, table.Next); err != nil {
+	loss, err := e.findLoss(ctx, last, id, logs)
+	if err != nil {
 		return nil, err
 	}
-	if last != nil {
-		from = last.rewound(table.Diverged)
-	}
+	from := last.rewound(id, loss.lost)
 	if err := topic.Complete(ctx, from, &request); err != nil {
 		return nil, err
 	}
-	behind := request.leavesRecords(table.Next)
+	marks, _ := last.marks(id)
+	behind := request.leavesRecords(marks)
 	for i := range request.Wanted {
-		if _, ok := checked[request.Wanted[i].Partition]; ok { // an open transaction may hide records that are there
+		if _, ok := loss.ends[request.Wanted[i].Partition]; ok { // an open transaction may hide records that are there
 			request.Wanted[i].LogEnd = -1
 		}
 	}
@@ -68,126 +65,192 @@ func (e *Export) planTable(ctx context.Context, topic Topic, last *Plan, request
 	if err != nil {
 		return nil, err
 	}
-	if plan.Layout.Upserts() && (behind || len(waiting) > 0) { // older tombstones stay unread
-		if table.PlannedMs = 0; last != nil {
-			table.PlannedMs = last.Table.PlannedMs
-		}
+	plan.Waiting, plan.Unverified = waiting, loss.unverified
+	if e.Table != nil {
+		plan.Table = plan.tablePlan(last, plannedMs, behind || len(waiting) > 0)
 	}
-	plan.Table, plan.Waiting = table, waiting
-	plan.mark(from, request, leaders)
-	return plan, nil
+	plan.setLost(loss.lost)
+	if plan.mark(last, from, request, logs); e.Table == nil && plan.Number != 0 { // a ledger cannot drop a plan
+		err = e.verify(ctx, plan, errLogChanged)
+	}
+	return plan, err
 }
 
-// mark sets the marks of the partitions that a plan moves.
-func (p *Plan) mark(from *Plan, request Request, leaders Marks) {
-	table := p.Table
-	move := func(partition int32, before Mark) {
-		after, known := leaders[partition]
-		if after.Offset = p.Next[p.TopicID][partition]; !known {
-			after.Epoch = noEpoch
-		}
-		after.EpochStart = min(after.EpochStart, after.Offset)
-		table.From[partition], table.Next[partition] = before, after
+// tablePlan returns the part of a plan for a table, without its marks. behind says that it ends before the log.
+func (p *Plan) tablePlan(last *Plan, plannedMs int64, behind bool) *TablePlan {
+	table, before := &TablePlan{PlannedMs: plannedMs}, int64(0)
+	if last != nil {
+		table.Previous, before = last.ID, last.Table.PlannedMs
 	}
-	for _, lost := range table.Diverged {
-		move(lost.Partition, table.Next[lost.Partition])
+	if p.Layout.Upserts() && behind { // older tombstones stay unread
+		table.PlannedMs = before
 	}
-	for _, wanted := range request.Wanted {
-		switch before, known := table.Next[wanted.Partition]; {
-		case !known:
-			move(wanted.Partition, Mark{Offset: request.Start(from, wanted), Epoch: noEpoch})
-		case before.Offset != p.Next[p.TopicID][wanted.Partition]:
-			move(wanted.Partition, before)
-		}
-	}
-	if len(table.Diverged) > 0 {
-		p.Number = from.Number + 1
-	}
+	return table
 }
 
-// rewound returns a copy of a table's position that continues at the start of some ranges.
-func (p *Plan) rewound(ranges []Range) *Plan {
-	rewound, next := *p, p.Table.Next.offsets()
-	for _, r := range ranges {
-		next[r.Partition] = r.From
+// leaders returns the current epoch of each partition. It rejects a cluster that is behind some marks.
+func (e *Export) leaders(ctx context.Context, marks Marks) (map[int32]int32, error) {
+	epochs, err := e.Lineage.LeaderEpochs(ctx)
+	for _, partition := range slices.Sorted(maps.Keys(epochs)) {
+		if mark, known := marks[partition]; known && epochs[partition] < mark.Epoch {
+			return nil, fmt.Errorf("partition %d has leader epoch %d, but the table has reached %d: %w", partition,
+				epochs[partition], mark.Epoch, ErrSuperseded)
+		}
 	}
-	rewound.Next = map[string]map[int32]int64{p.TopicID: next}
-	return &rewound
+	return epochs, err
 }
 
-// leaders returns the current epoch of each partition, and its start. It rejects a cluster that is behind some marks.
-func (e *Export) leaders(ctx context.Context, marks Marks) (Marks, error) {
+// trace returns the histories of the logs. It asks only for the epochs that a plan, which may be nil, does not have.
+func (e *Export) trace(ctx context.Context, last *Plan, topicID string) (Histories, error) {
 	if e.Lineage == nil {
 		return nil, nil
 	}
-	epochs, err := e.Lineage.LeaderEpochs(ctx)
+	marks, _ := last.marks(topicID)
+	newest, err := e.leaders(ctx, marks)
+	if err == nil {
+		newest, err = e.Lineage.LogEpochs(ctx, newest)
+	}
 	if err != nil {
 		return nil, err
 	}
-	before, leaders := map[int32]int32{}, Marks{}
-	for _, partition := range slices.Sorted(maps.Keys(epochs)) {
-		epoch := epochs[partition]
-		if mark, known := marks[partition]; known && epoch < mark.Epoch {
-			return nil, fmt.Errorf("partition %d has leader epoch %d, but the table has reached %d: %w", partition, epoch,
-				mark.Epoch, ErrSuperseded)
-		}
+	var stored Histories
+	if last != nil {
+		stored = last.Epochs[topicID]
 	}
-	if epochs, err = e.Lineage.LogEpochs(ctx, epochs); err != nil {
-		return nil, err
+	traced, err := records.EpochEnds(e.Lineage.EpochEnds).Trace(ctx, newest,
+		func(partition int32, traced []records.EpochStart) bool {
+			return len(traced) == maxHistory || slices.Contains(stored[partition], traced[0])
+		})
+	logs := Histories{}
+	for partition, history := range traced {
+		history = slices.Concat(stored[partition][:max(slices.Index(stored[partition], history[0]), 0)], history)
+		logs[partition] = history[max(len(history)-maxHistory, 0):]
 	}
-	for partition, epoch := range epochs {
-		if leaders[partition] = (Mark{Epoch: epoch}); epoch > 0 {
-			before[partition] = epoch - 1
-		}
-	}
-	ends, err := e.Lineage.EpochEnds(ctx, before)
-	for partition := range before {
-		end, known := ends[partition]
-		if !known {
-			end.Offset = math.MaxInt64
-		}
-		leaders[partition] = Mark{Epoch: epochs[partition], EpochStart: end.Offset}
-	}
-	return leaders, err
+	return logs, err
 }
 
-// divergences returns the offsets below some marks whose records the log has lost, and the partitions that it checked.
-func (e *Export) divergences(ctx context.Context, marks Marks) (lost []Range, ends map[int32]EpochEnd, err error) {
-	if e.Lineage == nil {
-		return nil, nil, nil
-	}
-	epochs := map[int32]int32{}
-	for partition, mark := range marks {
-		if mark.Epoch != noEpoch {
-			epochs[partition] = mark.Epoch
+// loss is the result of comparing a position with the logs.
+type loss struct {
+	// ends are the offsets up to which the logs have the same records, in the partitions that could be compared.
+	ends map[int32]int64
+	// lost are the offsets below the position whose records a log has lost. It may also have lost the unverified ones.
+	lost, unverified []Range
+}
+
+// compare finds where the logs diverge from those of some marks (KIP-279).
+func (e *Export) compare(ctx context.Context, marks Marks, histories Histories) (loss, error) {
+	found, rest := loss{ends: map[int32]int64{}}, maps.Clone(histories)
+	for pending := maps.Clone(histories); e.Lineage != nil && len(pending) > 0; {
+		epochs := map[int32]int32{}
+		for partition, own := range pending {
+			epochs[partition] = own[len(own)-1].Epoch
+		}
+		ends, err := e.Lineage.EpochEnds(ctx, epochs)
+		if err != nil {
+			return loss{}, err
+		}
+		clear(pending)
+		for partition, end := range ends {
+			if before, again := found.ends[partition]; again {
+				end.Offset = min(end.Offset, before)
+			}
+			own := rest[partition]
+			for ; len(own) > 0 && own[len(own)-1].Epoch > end.Epoch; own = own[:len(own)-1] { // the log lacks it
+				end.Offset = min(end.Offset, own[len(own)-1].Offset)
+			}
+			found.ends[partition], rest[partition] = end.Offset, own
+			if len(own) > 0 && own[len(own)-1].Epoch < end.Epoch && end.Epoch < epochs[partition] {
+				pending[partition] = own // the log has an epoch that the mark's lacks
+			}
 		}
 	}
-	ends, err = e.Lineage.EpochEnds(ctx, epochs)
+	for _, partition := range slices.Sorted(maps.Keys(found.ends)) {
+		if end := found.ends[partition]; end < marks[partition].Offset {
+			found.lost = append(found.lost, Range{Partition: partition, From: end, To: marks[partition].Offset})
+			if len(rest[partition]) == 0 && end > 0 {
+				found.unverified = append(found.unverified, Range{Partition: partition, To: end})
+			}
+		}
+	}
+	return found, nil
+}
+
+// findLoss compares the position after a plan, which may be nil, with the logs. A position without an epoch has
+// diverged at a restore if it is beyond the end of the log, and the log has had no other election since.
+func (e *Export) findLoss(ctx context.Context, last *Plan, topicID string, logs Histories) (loss, error) {
+	marks, histories := last.marks(topicID)
+	found, err := e.compare(ctx, marks, histories)
+	restored := map[int32]int32{}
+	for partition, log := range logs {
+		newest := log[len(log)-1]
+		if mark := marks[partition]; mark.Epoch == noEpoch && newest.Offset < mark.Offset &&
+			slices.Contains(log.restores(), newest.Offset) {
+			restored[partition] = newest.Epoch
+		}
+	}
+	if err != nil || len(restored) == 0 {
+		return found, err
+	}
+	ends, err := e.Lineage.EpochEnds(ctx, restored)
 	for _, partition := range slices.Sorted(maps.Keys(ends)) {
-		end, mark := ends[partition], marks[partition]
-		if end.Epoch < mark.Epoch { // the log has nothing of that epoch, and may have other records of an earlier one
-			end.Offset = min(end.Offset, mark.EpochStart)
-		}
-		if end.Offset < mark.Offset {
-			lost = append(lost, Range{Partition: partition, From: end.Offset, To: mark.Offset})
+		if log, offset := logs[partition], marks[partition].Offset; ends[partition].Offset < offset {
+			found.lost = append(found.lost, Range{Partition: partition, From: log[len(log)-1].Offset, To: offset})
 		}
 	}
-	return lost, ends, err
+	return found, err
 }
 
-// Verify fails if the log no longer has the records for which a table's plan was made.
+// comparePlan compares the logs with those for which a plan was made.
+func (e *Export) comparePlan(ctx context.Context, plan *Plan) (loss, error) {
+	marks, histories := plan.marks(plan.TopicID)
+	if e.Lineage == nil {
+		return loss{}, nil
+	}
+	if _, err := e.leaders(ctx, marks); err != nil {
+		return loss{}, err
+	}
+	return e.compare(ctx, marks, histories)
+}
+
+// Verify fails if the log no longer has the records for which a table's plan was made. A plan for plain files is
+// finished with the records that are left, because its files may be published already.
 func (e *Export) Verify(ctx context.Context, plan *Plan) error {
 	if plan.Table == nil {
 		return nil
 	}
-	if _, err := e.leaders(ctx, plan.Table.Next); err != nil {
-		return err
-	}
-	lost, _, err := e.divergences(ctx, plan.Table.Next)
-	if err == nil && len(lost) > 0 {
-		err = fmt.Errorf("%w: the log has lost or replaced %s", errStale, lost[0])
+	return e.verify(ctx, plan, errStale)
+}
+
+func (e *Export) verify(ctx context.Context, plan *Plan, failure error) error {
+	found, err := e.comparePlan(ctx, plan)
+	if err == nil && len(found.lost) > 0 {
+		err = fmt.Errorf("%w: the log has lost or replaced %s", failure, found.lost[0])
 	}
 	return err
+}
+
+// readIntact reads the job's range as far as the log is still that of the plan. The rest is a gap, and the next plan
+// has the records that replace it.
+func (j *job) readIntact(ctx context.Context) error {
+	r, history := j.at, j.plan.Epochs[j.plan.TopicID][j.at.Partition]
+	if j.plan.Table != nil || len(history) == 0 {
+		return j.read(ctx, r)
+	}
+	if end, known := j.intact[r.Partition]; known {
+		r.To = min(max(end, r.From), r.To)
+	}
+	failure := j.read(ctx, r)
+	if r.To < j.at.To {
+		j.made.Gaps = append(j.made.Gaps, Range{Partition: r.Partition, From: r.To, To: j.at.To})
+	}
+	if r.From == r.To {
+		return failure
+	}
+	found, err := j.compare(ctx, Marks{r.Partition: history.markAt(r.To)}, Histories{r.Partition: history})
+	if len(found.lost) > 0 {
+		return fmt.Errorf("%w: the log has lost or replaced %s", errLogChanged, found.lost[0])
+	}
+	return cmp.Or(failure, err)
 }
 
 // waitAtHidden ends each partition of a request before hidden records that the table lacks, and returns those.
@@ -210,7 +273,7 @@ func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) 
 // hiddenIn returns the gaps that an undo can still bring back whole, or has brought back since they were found. Waiting
 // for the rest of a gap would never end while retention hides more, and the table would miss every later record.
 func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range, _ error) {
-	if e.Lineage == nil {
+	if e.Lineage == nil || e.Table == nil {
 		return nil, nil
 	}
 	for _, gap := range gaps {

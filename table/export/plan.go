@@ -15,6 +15,10 @@ const Version = 1
 // JSON, and commit all of them as dead letters.
 const registryVersion = 2
 
+// generationVersion is that of a plan with a Generation. An earlier release would take the files of lost records for
+// those of the new ones at the same offsets.
+const generationVersion = 3
+
 // Plan is what one run exports. It is written before the first file and never changes.
 type Plan struct {
 	Version int    `json:"version"`
@@ -32,6 +36,14 @@ type Plan struct {
 	Gaps []Range `json:"gaps"`
 	// Next is where the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
+	// Epochs are those of the logs that had all records below Next, by topic id. Earlier releases have none, and omit
+	// them from the plans that they add.
+	Epochs map[string]Histories `json:"epochs,omitempty"`
+	// Diverged is for plain files what TablePlan.Diverged is for a table. Generation counts the plans that have any.
+	Diverged   []Range `json:"diverged,omitempty"`
+	Generation int     `json:"generation,omitempty"`
+	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
+	Unverified []Range `json:"unverified,omitempty"`
 	// Table is nil unless the plan is for an Iceberg table.
 	Table *TablePlan `json:"table,omitempty"`
 	// Waiting are deleted records before which the plan ends, because an undo can still bring them back.
@@ -100,8 +112,37 @@ func (p *Plan) Ranges() (ranges []Range) {
 	return ranges
 }
 
+// Lost returns the offsets whose rows the destination keeps, although the log has lost their records. The plan
+// continues at their start.
+func (p *Plan) Lost() []Range {
+	if p.Table != nil {
+		return p.Table.Diverged
+	}
+	return p.Diverged
+}
+
+func (p *Plan) setLost(ranges []Range) {
+	if p.Table != nil {
+		p.Table.Diverged = ranges
+	} else if p.Diverged = ranges; len(ranges) > 0 {
+		p.Generation++
+		p.Version = p.neededVersion()
+	}
+}
+
+// neededVersion returns the lowest version whose releases can continue after the plan.
+func (p *Plan) neededVersion() int {
+	switch {
+	case p.Generation > 0:
+		return generationVersion
+	case p.Layout.Schema == SchemaRegistry:
+		return registryVersion
+	}
+	return Version
+}
+
 func (p *Plan) check() error {
-	if p.Version != Version && (p.Version != registryVersion || p.Layout.Schema != SchemaRegistry) {
+	if p.Version != Version && p.Version != p.neededVersion() {
 		return fmt.Errorf("it has version %d, but this release supports version %d", p.Version, Version)
 	}
 	if p.Next[p.TopicID] == nil {
@@ -118,8 +159,11 @@ func (p *Plan) check() error {
 	return p.Columns.Check()
 }
 
-// name is that of a range's files. The zeros make names sort by offset.
+// name is that of a range's files. The names of a partition sort by generation and offset.
 func (p *Plan) name(r Range) string {
+	if p.Generation > 0 {
+		return fmt.Sprintf("%s-%d-g%06d-%020d-%020d", p.TopicID, r.Partition, p.Generation, r.From, r.To)
+	}
 	return fmt.Sprintf("%s-%d-%020d-%020d", p.TopicID, r.Partition, r.From, r.To)
 }
 

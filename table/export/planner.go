@@ -66,7 +66,11 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err != nil || len(ranges) == 0 {
 		return plan, err
 	}
-	glances, err := glanceAt(ctx, e.Source, ranges)
+	filled, err := withoutHoles(ctx, e.Source, ranges)
+	if err != nil {
+		return nil, err
+	}
+	glances, err := glanceAt(ctx, e.Source, slices.Concat(filled...))
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +87,7 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 		if err != nil {
 			return nil, err
 		}
-		sized[i] = withSizes(r, objects, bytesPerOffset(glances, r.Partition))
+		sized[i] = withSizes(r, objects, filled[i], bytesPerOffset(glances, r.Partition))
 	}
 	plan.Splits, err = cut(sized, cmp.Or(request.SplitBytes, splitBytesFor(sized, request.Jobs)))
 	return plan, err
@@ -169,12 +173,11 @@ func declare(sample *columns.Sample, schema columns.Schema, types map[string]col
 func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 	id, next := request.TopicID.Hex(), map[int32]int64{}
 	plan = &Plan{
-		Version: Version, Number: p.Number + 1, ID: kafka.NewUUID().Hex(), To: request.To, Topic: p.Topic, TopicID: id,
+		Number: p.Number + 1, ID: kafka.NewUUID().Hex(), To: request.To, Topic: p.Topic, TopicID: id,
 		Partitions: request.Partitions, Layout: request.Layout.or(p.Layout), Columns: p.Columns, Splits: []Split{},
-		Gaps: []Range{}, Next: map[string]map[int32]int64{},
+		Gaps: []Range{}, Next: map[string]map[int32]int64{}, Generation: p.Generation,
 	}
-	if plan.Layout.Schema == SchemaRegistry {
-		plan.Version = registryVersion
+	if plan.Version = plan.neededVersion(); plan.Layout.Schema == SchemaRegistry {
 		plan.Layout.NamedRegistry = plan.Layout.NamedRegistry || request.NamedRegistry
 	}
 	maps.Copy(plan.Next, p.Next)

@@ -36,7 +36,7 @@ const (
 	noEpoch             = -1
 )
 
-// Mark is the offset at which a table continues in a partition.
+// Mark is the offset at which an export continues in a partition.
 type Mark struct {
 	Offset int64
 	// Epoch is that of a leader whose log had all records below Offset, or −1. EpochStart is where that epoch started,

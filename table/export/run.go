@@ -17,7 +17,7 @@ type Export struct {
 	// The destination is Table, or else Ledger.
 	Ledger Ledger
 	Table  *Table
-	// Lineage serves only a table, and may be nil.
+	// Lineage may be nil. A divergence then goes unnoticed once the log has grown past the position.
 	Lineage Lineage
 	// Compaction reads the topic's current settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
@@ -59,6 +59,12 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 	if err != nil {
 		return Totals{}, err
 	}
+	var found loss
+	if plan.Table == nil && len(ranges) > 0 {
+		if found, err = e.comparePlan(ctx, plan); err != nil {
+			return Totals{}, err
+		}
+	}
 	if e.Watch != nil {
 		defer e.Watch()()
 	}
@@ -73,6 +79,7 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 				return err
 			}
 			defer j.close()
+			j.intact = found.ends
 			for i := taken.Add(1) - 1; i < int64(len(ranges)); i = taken.Add(1) - 1 {
 				if results[i], err = j.finish(ctx, ranges[i]); err != nil {
 					return fmt.Errorf("export %s: %w", ranges[i], err)

@@ -44,7 +44,7 @@ type TablePlan struct {
 	PlannedMs int64 `json:"planned_ms"`
 	From      Marks `json:"from"` // before the plan, of the partitions that it moves
 	Next      Marks `json:"next"` // after it, of all partitions
-	// Diverged are offsets whose rows the table keeps, although the log has lost their records and reuses them.
+	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
 	Diverged []Range `json:"diverged,omitempty"`
 }
 
@@ -123,6 +123,11 @@ func (t *Table) committed() (*Plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the table's property %s or %s is %w: %w", keyLayout, keyColumns, errDamaged, err)
 	}
+	var histories Histories
+	if err := histories.UnmarshalText([]byte(properties[keyEpochs])); err != nil {
+		return nil, fmt.Errorf("the table's property %s is %w: %w", keyEpochs, errDamaged, err)
+	}
+	last.Epochs = map[string]Histories{p.topicID: histories}
 	if key := last.Columns.Of(columns.Key); last.Layout.Upserts() && key != nil && key.ID != 0 &&
 		!slices.ContainsFunc(t.fields(), func(f iceberg.Field) bool { return f.ID == key.ID }) {
 		return nil, fmt.Errorf("the table's column %s was dropped, so upserts cannot find the existing rows: export to "+

@@ -183,6 +183,7 @@ func TestTheTableDocumentsOfVersionOne(t *testing.T) {
 		w.add(0, "b")
 		_, plan := w.write()
 		plan.ID, plan.Table.UUID, plan.Table.Diverged = "01", "02", []Range{{From: 1, To: 2}}
+		plan.Epochs = nil // they are optional, and have a test of their own
 		var change iceberg.Change
 		plan.describe(&change, Totals{Dead: 1, Gaps: []Range{{1, 2, 3, 0}}})
 		file := iceberg.DataFile{

@@ -22,6 +22,9 @@ type tableWorld struct {
 	notes  []string
 	wrap   func(iceberg.Catalog) iceberg.Catalog
 	onKept func() error // runs before KeptStart
+
+	plain      bool   // the destination is a ledger instead
+	onComplete func() // runs before the end offsets are read
 }
 
 type epochStart struct {
@@ -37,6 +40,9 @@ func asTable(w *world) *tableWorld { return &tableWorld{world: w, epochs: []epoc
 type cluster struct{ *tableWorld }
 
 func (c cluster) Complete(_ context.Context, _ *Plan, request *Request) error {
+	if c.onComplete != nil {
+		c.onComplete()
+	}
 	request.Wanted = c.wanted().Wanted
 	return nil
 }
@@ -58,9 +64,11 @@ func (c cluster) EpochEnds(_ context.Context, epochs map[int32]int32) (map[int32
 	case !asked || epoch > c.epochs[len(c.epochs)-1].epoch:
 		return nil, nil
 	case higher < 0:
-		return map[int32]EpochEnd{0: {epoch, c.logs[0].end}}, nil
+		return map[int32]EpochEnd{0: {Epoch: epoch, Offset: c.logs[0].end}}, nil
+	case higher == 0:
+		return map[int32]EpochEnd{0: {Epoch: epoch, Offset: c.epochs[0].start}}, nil
 	default:
-		return map[int32]EpochEnd{0: {c.epochs[higher-1].epoch, c.epochs[higher].start}}, nil
+		return map[int32]EpochEnd{0: {Epoch: c.epochs[higher-1].epoch, Offset: c.epochs[higher].start}}, nil
 	}
 }
 
@@ -81,7 +89,7 @@ func (w *tableWorld) elect(epoch int32, end int64) {
 		log.batches = log.batches[:len(log.batches)-1]
 	}
 	log.end = end
-	w.epochs = append(slices.DeleteFunc(w.epochs, func(e epochStart) bool { return e.start > end }), epochStart{epoch, end})
+	w.epochs = append(slices.DeleteFunc(w.epochs, func(e epochStart) bool { return e.start >= end }), epochStart{epoch, end})
 }
 
 func catalogOf(bucket objectstore.Bucket) iceberg.Catalog {
@@ -94,6 +102,9 @@ func (w *tableWorld) process(bucket objectstore.Bucket) *Export {
 	e.Table, e.Lineage = &Table{Catalog: catalogOf(bucket)}, cluster{w}
 	if w.wrap != nil {
 		e.Table.Catalog = w.wrap(e.Table.Catalog)
+	}
+	if w.plain {
+		e.Table, e.Ledger = nil, Ledger{bucket}
 	}
 	e.IsDead = func(Runner) bool { return true }
 	e.Note = func(format string, args ...any) { w.notes = append(w.notes, fmt.Sprintf(format, args...)) }

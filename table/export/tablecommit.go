@@ -112,6 +112,9 @@ func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 	for key, value := range next.values() {
 		change.Properties[key] = value
 	}
+	if epochs, _ := p.Epochs[p.TopicID].MarshalText(); len(epochs) > 0 { // it cannot fail
+		change.Properties[keyEpochs] = string(epochs)
+	}
 	change.Summary[keyFrom] = p.Table.From.String()
 	if p.Table.Previous == "" {
 		change.Properties[keyStart] = p.Table.From.String()

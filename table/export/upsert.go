@@ -130,7 +130,7 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 	})
 	for _, r := range ranges {
 		u.at, u.made, u.records = r, receipt{Sizes: map[string]int64{}}, 0
-		err := u.read(ctx)
+		err := u.read(ctx, r)
 		if err == nil && u.made.Dead > 0 {
 			err = u.publish(ctx, u.plan.deadKey(r), &u.dead)
 		}

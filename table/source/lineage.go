@@ -116,17 +116,7 @@ func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (ends m
 }
 
 func (b *Brokers) epochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	ends, request := map[int32]export.EpochEnd{}, kadm.OffsetForLeaderEpochRequest{b.Topic: epochs}
-	responses, err := kadm.NewClient(b.Client).OffsetForLeaderEpoch(ctx, request)
-	for partition := range epochs {
-		switch end, found := responses[b.Topic][partition]; {
-		case !found || end.Err != nil:
-			return nil, fmt.Errorf("partition %d: %w", partition, cmp.Or(end.Err, err, records.ErrNoAnswer))
-		case end.EndOffset >= 0:
-			ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.EndOffset}
-		}
-	}
-	return ends, nil
+	return records.ListEpochEnds(ctx, b.Client, b.Topic, epochs)
 }
 
 // sourceEpochEnds is epochEnds for an attached topic, where only a newer epoch ends an epoch. The end of the log does

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/restore"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Snapshot is what of a topic is in the bucket, as of one moment.
@@ -36,6 +37,8 @@ type Partition struct {
 	End       int64 // the remote end, or where a pin ends. Below it every transaction is decided
 	// Items are the top level of the manifest, by offset. They may reach beyond Start and End.
 	Items []command.Item
+	// Epochs are the leader epochs of the records below End. Only FromBucket sets them.
+	Epochs []segment.EpochStart
 }
 
 // Range is the range [From, To) of a partition.
@@ -95,9 +98,13 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	for i := range found.Partitions {
 		from := &found.Partitions[i]
 		snapshot.Damaged = append(snapshot.Damaged, from.Damaged...)
-		snapshot.Partitions = append(snapshot.Partitions, Partition{
-			Partition: int32(i), Start: from.ShownStart(), End: from.End, Items: from.Items,
-		})
+		to := Partition{Partition: int32(i), Start: from.ShownStart(), End: from.End, Items: from.Items}
+		for _, start := range from.Epochs {
+			if start.StartOffset < from.End {
+				to.Epochs = append(to.Epochs, segment.EpochStart{Epoch: start.Epoch, StartOffset: start.StartOffset})
+			}
+		}
+		snapshot.Partitions = append(snapshot.Partitions, to)
 	}
 	return snapshot, nil
 }

@@ -21,7 +21,8 @@ func (s *session) exportEvery() error {
 		if err == nil {
 			done, err = s.exportAll()
 		}
-		if done != nil && (first || done.Rows+done.Dead > 0 || len(done.Gaps)+len(done.Diverged) > 0) {
+		if done != nil && (first || done.Rows+done.Dead > 0 ||
+			len(done.Gaps)+len(done.Diverged)+len(done.Unverified) > 0) {
 			if err := s.print(done, first); err != nil {
 				return err
 			}

@@ -64,7 +64,7 @@ func (s *session) exportAll() (*result, error) {
 	all, err := s.All(s.ctx, s, s.request())
 	done := s.newResult(s.topic)
 	done.Add(all.Totals)
-	done.layout, done.Diverged, done.Waiting = all.Layout, all.Diverged, all.Waiting
+	done.layout, done.Diverged, done.Unverified, done.Waiting = all.Layout, all.Diverged, all.Unverified, all.Waiting
 	s.noteMisfits(done)
 	done.countReads(&s.source)
 	if err == nil {

@@ -25,10 +25,12 @@ type result struct {
 	BucketBytes int64 `json:"bucket_bytes"`
 	BrokerBytes int64 `json:"broker_bytes"`
 
-	// Table is set for an Iceberg table, and so may the rest be.
+	// Table is set for an Iceberg table.
 	Table *printedTable `json:"table,omitempty"`
-	// Diverged are offsets whose rows the table keeps, although the log has lost their records and reuses them.
+	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
 	Diverged []export.Range `json:"diverged,omitempty"`
+	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
+	Unverified []export.Range `json:"unverified,omitempty"`
 	// Waiting are deleted records that an undo can still bring back. The table does not continue past them until then.
 	Waiting []export.Range `json:"waiting,omitempty"`
 
@@ -88,7 +90,15 @@ func (r *result) problems() error {
 	}
 	if len(r.Diverged) > 0 {
 		found = append(found, fmt.Errorf("the log has lost exported records in %s, first %s: the table keeps their "+
-			"rows, and also gets the new records with those offsets", cli.Counted(len(r.Diverged), "partition"), r.Diverged[0]))
+			"rows, and gets all new records, also at the same offsets", cli.Counted(len(r.Diverged), "partition"),
+			r.Diverged[0]))
+	}
+	if len(r.Unverified) > 0 {
+		first := r.Unverified[0]
+		found = append(found, fmt.Errorf("the table may lack records in %s, first in %s: it has too few leader "+
+			"epochs to tell whether a restore or an election has replaced them since their export. If so, export "+
+			"them to another destination with -p %d -o %d:%d", cli.Counted(len(r.Unverified), "partition"), first,
+			first.Partition, first.From, first.To))
 	}
 	if len(r.Waiting) > 0 {
 		found = append(found, fmt.Errorf("%s were deleted before the export, and the table waits for them: "+

@@ -170,5 +170,6 @@ func (s *session) openCheckpoint() (err error) {
 	}
 	s.clusterID, s.topicID, s.partitions = s.snapshot.ClusterID, s.snapshot.TopicID, len(s.snapshot.Partitions)
 	s.source.Use(s.bucket, s.snapshot)
+	s.Lineage = source.Uploaded{Snapshot: s.snapshot}
 	return nil
 }

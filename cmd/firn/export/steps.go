@@ -107,10 +107,8 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 	s.Release()
 	err = s.Maintain(s.ctx, plan.Layout)
 	done := s.newResult(plan.Topic)
-	if done.Add(totals); plan.Table != nil {
-		done.Diverged = plan.Table.Diverged
-	}
-	done.layout = plan.Layout
+	done.Add(totals)
+	done.layout, done.Diverged, done.Unverified = plan.Layout, plan.Lost(), plan.Unverified
 	s.noteMisfits(done)
 	return done, errors.Join(done.problems(), err)
 }

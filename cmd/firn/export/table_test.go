@@ -97,12 +97,16 @@ func TestTheStepsOfAnExportWorkForTables(t *testing.T) {
 	c.exportRows("t --to lake", 0, 24)
 }
 
-func TestATableFollowsARestoredCluster(t *testing.T) {
+func TestExportsFollowARestoredCluster(t *testing.T) {
 	c := start(t)
 	c.produce(c.client, old, "a", "b")
 	c.produce(c.client, 0, "lost", "lost")
 	c.awaitUpload(1)
 	c.exportRows("t --to lake --iceberg", 0, 4)
+	for _, to := range []string{"plain", "early", "steps", "alone"} {
+		c.export("t --to "+to, 0, "exported 4 rows")
+	}
+	alone := "t --to alone --no-broker --from-bucket file://" + c.store
 
 	cfg, err := firn.LoadConfig(firn.Sources{DataDir: t.TempDir(), Set: []string{
 		"firn.object.store=file://" + c.store, "listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0",
@@ -122,7 +126,26 @@ func TestATableFollowsARestoredCluster(t *testing.T) {
 	c.node, err = firn.Start(t.Context(), cfg, deps)
 	must(t, err)
 	defer c.node.Stop(context.Background())
-	c.produce(c.connect(), 0, "c", "d", "e")
+	restored, lost := " -b "+c.node.Addr(), "first offsets 2 to 3 of partition 0"
+	c.export("t --to early"+restored, cli.ExitPartial, lost)
+	c.export(alone, 0, "no new rows")
+	client := c.connect()
+	c.produce(client, 0, "c", "d", "e")
+
+	c.export("t --to early"+restored, 0, "exported 3 rows")
+	c.export("t --to plain --from-bucket"+restored, cli.ExitPartial, lost)
+	c.export("plan t --to steps"+restored, 0, "")
+	c.export("run steps --split 0"+restored, 0, "exported 3 rows")
+	c.export("commit steps"+restored, cli.ExitPartial, lost)
+	server := cli.HTTPFlag{Address: c.node.HTTPAddr()}
+	must(t, server.Post(t.Context(), view.PathHistory+"/t/seal", &view.Done{}))
+	c.admin = kadm.NewClient(client)
+	c.awaitUpload(4)
+	c.export(alone, cli.ExitPartial, lost)
+	for _, to := range []string{"plain", "early", "steps", "alone"} {
+		c.export("t --to "+to+restored, 0, "no new rows")
+		c.checkValues(to, "a", "b", "lost", "lost", "c", "d", "e")
+	}
 
 	done := c.exportRows("t --to lake -b "+c.node.Addr(), cli.ExitPartial, 7)
 	if fmt.Sprint(done.Diverged) != "[offsets 2 to 3 of partition 0]" {
@@ -131,6 +154,7 @@ func TestATableFollowsARestoredCluster(t *testing.T) {
 	c.export("t --to lake -b "+c.node.Addr(), 0, "no new rows")
 	c.produce(c.client, 0, "stray")
 	c.export("t --to lake -b "+first.Addr(), cli.ExitFailed, "has taken its place")
+	c.export("t --to plain -b "+first.Addr(), cli.ExitFailed, "has taken its place")
 }
 
 func TestATableAsksTheClusterForASuccessor(t *testing.T) {

@@ -27,9 +27,9 @@ type input struct {
 	source io.Closer       // under the reader
 }
 
-// findInputs keeps the order of the arguments. Files of an export come last, in the order of their offsets.
+// findInputs keeps the order of the arguments. Files of an export come last, in the order of their names.
 func findInputs(args []string, stdin io.Reader) ([]*input, error) {
-	exportedName := regexp.MustCompile(`^[0-9a-f]{32}-\d+-\d{20}-\d{20}\.parquet$`)
+	exportedName := regexp.MustCompile(`^[0-9a-f]{32}-\d+-(g\d+-)?\d{20}-\d{20}\.parquet$`)
 	var inputs, exported []*input
 	seen, ranges := map[string]bool{}, map[string]*input{}
 	tables := managedTables{}

@@ -36,7 +36,11 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 		t.note(ctx, true, "%s were deleted before they were exported", gap)
 	}
 	for _, lost := range result.Diverged {
-		t.note(ctx, true, "the log has lost %s and reuses the offsets; the table keeps their rows", lost)
+		t.note(ctx, true, "the log has lost %s; the table keeps their rows, and gets all new records", lost)
+	}
+	for _, r := range result.Unverified {
+		t.note(ctx, true, "the table may lack records in %s, if a restore or an election has replaced them "+
+			"since their export; a new table gets all records", r)
 	}
 	if len(result.Misfits) > 0 && !t.misfits {
 		t.misfits = true

@@ -1,0 +1,173 @@
+package export
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+const (
+	// keyEpochs is the table property with the Histories of the last commit. Summaries would grow too large with them.
+	keyEpochs = "firn.epochs"
+	// maxHistory is how many leader epochs a destination remembers of a partition.
+	maxHistory = 8
+)
+
+// History has the last leader epochs of a log, in ascending order. They locate a divergence (KIP-279).
+type History []records.EpochStart
+
+// Histories has a History for each partition. Its text is a list of PARTITION:EPOCH:START[:EPOCH:START…].
+type Histories map[int32]History
+
+// MarshalText implements encoding.TextMarshaler.
+func (h Histories) MarshalText() (text []byte, _ error) {
+	for i, partition := range slices.Sorted(maps.Keys(h)) {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = fmt.Append(text, partition)
+		for _, start := range h[partition] {
+			text = fmt.Appendf(text, ":%d:%d", start.Epoch, start.Offset)
+		}
+	}
+	return text, nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (h *Histories) UnmarshalText(text []byte) error {
+	*h = Histories{}
+	for item := range strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == ',' }) {
+		fields := strings.Split(item, ":")
+		valid := len(fields) > 1 && len(fields)%2 == 1
+		number := func(i, bits int) int64 {
+			n, err := strconv.ParseUint(fields[i], 10, bits)
+			valid = valid && err == nil
+			return int64(n)
+		}
+		partition := int32(number(0, 31))
+		for i := 1; valid && i < len(fields); i += 2 {
+			start := records.EpochStart{Epoch: int32(number(i, 31)), Offset: number(i+1, 63)}
+			(*h)[partition] = append((*h)[partition], start)
+		}
+		if !valid {
+			return fmt.Errorf("%.50q is not PARTITION:EPOCH:START[:EPOCH:START…]", item)
+		}
+	}
+	return nil
+}
+
+// markAt returns the mark of an offset that a log has reached. An empty history gives one without an epoch.
+func (h History) markAt(offset int64) Mark {
+	if len(h) == 0 {
+		return Mark{Offset: offset, Epoch: noEpoch}
+	}
+	newest := h[len(h)-1]
+	return Mark{Offset: offset, Epoch: newest.Epoch, EpochStart: min(newest.Offset, offset)}
+}
+
+// upTo returns the epochs that lead to a mark. If the history is another log's, as it may be after a rollback of a
+// table, that is only the mark's own.
+func (h History) upTo(mark Mark) History {
+	for n := len(h); n > 0; n-- {
+		if h[:n].markAt(mark.Offset) == mark {
+			return h[:n]
+		}
+	}
+	return History{{Epoch: mark.Epoch, Offset: mark.EpochStart}}
+}
+
+// restores returns the offsets at which a restore or a quorum recovery may have continued the log.
+func (h History) restores() (offsets []int64) {
+	var before int32
+	for _, start := range h {
+		if start.Epoch-before >= records.RestoreEpochs {
+			offsets = append(offsets, start.Offset)
+		}
+		before = start.Epoch
+	}
+	return offsets
+}
+
+// marks returns a copy of the position in a topic after a plan, which may be nil, and the histories of those marks that
+// have an epoch.
+func (p *Plan) marks(topicID string) (Marks, Histories) {
+	marks, histories := Marks{}, Histories{}
+	switch {
+	case p == nil:
+	case p.Table != nil:
+		maps.Copy(marks, p.Table.Next)
+	default:
+		for partition, offset := range p.Next[topicID] {
+			marks[partition] = p.Epochs[topicID][partition].markAt(offset)
+		}
+	}
+	for partition, mark := range marks {
+		if mark.Epoch != noEpoch {
+			histories[partition] = p.Epochs[topicID][partition].upTo(mark)
+		}
+	}
+	return marks, histories
+}
+
+// rewound returns a copy of a position that continues at the start of some ranges of a topic.
+func (p *Plan) rewound(topicID string, ranges []Range) *Plan {
+	if len(ranges) == 0 {
+		return p
+	}
+	rewound := *p
+	rewound.Next = maps.Clone(p.Next)
+	rewound.Next[topicID] = maps.Clone(p.Next[topicID])
+	for _, r := range ranges {
+		rewound.Next[topicID][r.Partition] = r.From
+	}
+	return &rewound
+}
+
+// mark gives a plan the epochs of the logs in the partitions that it moves, and in those that had none. last is the
+// plan before, and from that plan as it was rewound.
+func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
+	marks, histories := last.marks(p.TopicID)
+	moved := Marks{}
+	for _, lost := range p.Lost() {
+		moved[lost.Partition] = marks[lost.Partition]
+	}
+	for _, wanted := range request.Wanted {
+		partition, start := wanted.Partition, request.Start(from, wanted)
+		before, known := marks[partition]
+		unmarked := known && before.Epoch == noEpoch && len(logs[partition]) > 0 &&
+			start <= max(wanted.To, wanted.LogEnd)
+		if restores := logs[partition].restores(); unmarked && len(restores) > 0 && restores[0] < start {
+			p.Unverified = append(p.Unverified, Range{Partition: partition, From: restores[0], To: start})
+		}
+		if !known {
+			moved[partition] = Mark{Offset: start, Epoch: noEpoch}
+		} else if unmarked || before.Offset != p.Next[p.TopicID][partition] {
+			moved[partition] = before
+		}
+	}
+	for partition := range moved {
+		marks[partition], histories[partition] = logs[partition].markAt(p.Next[p.TopicID][partition]), logs[partition]
+	}
+	if len(moved) > 0 && last != nil {
+		p.Number = last.Number + 1
+	}
+	if p.Table != nil {
+		p.Table.From, p.Table.Next = moved, marks
+	}
+	p.setEpochs(last, histories)
+}
+
+// setEpochs stores the histories of the plan's topic, without those that a table's marks already express.
+func (p *Plan) setEpochs(last *Plan, histories Histories) {
+	maps.DeleteFunc(histories, func(_ int32, h History) bool { return len(h) == 0 || len(h) == 1 && p.Table != nil })
+	if p.Epochs = map[string]Histories{}; last != nil {
+		maps.Copy(p.Epochs, last.Epochs)
+	}
+	if p.Epochs[p.TopicID] = histories; len(histories) == 0 {
+		delete(p.Epochs, p.TopicID)
+	}
+}
