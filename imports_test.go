@@ -311,7 +311,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/importer", may: "table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
-		testsMay: "firntest cmd/firn/consume cmd/firn/group",
+		testsMay: ". firntest cmd/firn/consume cmd/firn/group",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},
 	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},

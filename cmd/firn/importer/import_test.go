@@ -211,15 +211,16 @@ func TestTheRightsThatThePageNamesAreEnough(t *testing.T) {
 func TestFoldersAndPatternsFindFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	early, late := fmt.Sprintf("%032d-0-%020d-%020d.parquet", 1, 0, 5), fmt.Sprintf("%032d-0-%020d-%020d.parquet", 1, 5, 9)
+	restored := fmt.Sprintf("%032d-0-g000001-%020d-%020d.parquet", 1, 3, 7)
 	for _, name := range []string{"d/a.csv", "d/a.csv.rejected", "d/_firn/1.json", "d/.x", "d/e/b.csv", "d/e/c[1].tsv",
-		"out/day=1/" + late, "out/day=2/" + early, "out/day=2/" + late} {
+		"out/day=1/" + late, "out/day=1/" + restored, "out/day=2/" + early, "out/day=2/" + late} {
 		save(t, name, "")
 	}
 	for args, want := range map[string]string{
 		"d":                  "[d/a.csv][d/e/b.csv][d/e/c[1].tsv]",
 		"**/*.csv ./d/a.csv": "[d/a.csv][d/e/b.csv]",
 		"d/e/c[1].tsv d/?.*": "[d/e/c[1].tsv][d/a.csv]",
-		"out/":               fmt.Sprintf("[out/day=2/%s][out/day=1/%s out/day=2/%[2]s]", early, late),
+		"out/":               fmt.Sprintf("[out/day=2/%s][out/day=1/%s out/day=2/%[2]s][out/day=1/%s]", early, late, restored),
 	} {
 		inputs, err := findInputs(strings.Fields(args), nil)
 		var got string
@@ -239,10 +240,10 @@ func TestThePositionKeepsItsFormat(t *testing.T) {
 	group, err := fingerprint(t.Context(), &input{files: []string{name}}, target{name: "flights", id: [16]byte{1}}, "again")
 	at := position{row: 9, Version: 1, Records: 7, Rejected: 1, RejectedBytes: 80, Done: true}
 	golden, _ := os.ReadFile("testdata/position-v1.golden")
-	if got := namePrefix + group + "\n" + at.metadata() + "\n"; err != nil || got != string(golden) {
+	if got := namePrefix + group + "\n" + at.metadata(nil)[0] + "\n"; err != nil || got != string(golden) {
 		t.Errorf("%s%v", got, err)
 	}
-	if got, err := parsePosition(9, at.metadata()); got != at || err != nil {
+	if got, err := parsePosition(9, at.metadata(nil)[0]); got != at || err != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if _, err := parsePosition(9, `{"version":2}`); err == nil {

@@ -32,6 +32,8 @@ type position struct {
 	Rejected      int64 `json:"rejected"`
 	RejectedBytes int64 `json:"rejected_bytes"`
 	Done          bool  `json:"done"`
+	// Marked is how many of the records the marks cover. Earlier releases write no marks.
+	Marked int64 `json:"marked,omitempty"`
 }
 
 func parsePosition(offset int64, metadata string) (position, error) {
@@ -43,10 +45,21 @@ func parsePosition(offset int64, metadata string) (position, error) {
 	return at, nil
 }
 
-func (p position) metadata() string {
+// metadata returns that of partition 0 and of the following ones that the marks need.
+func (p position) metadata(m marks) (texts []string) {
 	p.Version = positionVersion
-	text, _ := json.Marshal(p) // numbers cannot fail
-	return string(text)
+	for n, one := range m.pages() {
+		var document any = one
+		if n == 0 {
+			document = struct {
+				position
+				page
+			}{p, one}
+		}
+		text, _ := json.Marshal(document) // numbers cannot fail
+		texts = append(texts, string(text))
+	}
+	return texts
 }
 
 // fingerprint names the import of an input to a topic. All of the content counts: a file that differs from an imported

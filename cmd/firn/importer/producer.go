@@ -48,7 +48,11 @@ type producer struct {
 	unwatch   func()
 	failure   atomic.Pointer[error] // of the first record that failed
 	producing bool                  // kgo has a transaction open
-	committed position
+	sent      []mark                // of that transaction, by partition and without epochs
+
+	committed  position
+	marks      marks // of the committed records
+	incomplete bool  // some of them could not be read
 }
 
 // connect ends what an earlier run has left open, and then reads its position.
@@ -98,6 +102,7 @@ func (p *producer) readPosition() error {
 	offset, found := offsets.Lookup(p.topic, 0)
 	if err = cmp.Or(err, offset.Err); err == nil && found && offset.At >= 0 {
 		p.committed, err = parsePosition(offset.At, offset.Metadata)
+		p.marks, p.incomplete = parseMarks(offsets[p.topic])
 	}
 	return err
 }
@@ -130,10 +135,13 @@ func (p *producer) produce(batch []kgo.Record, done func()) error {
 			p.producing = true
 		}
 		left := len(batch) // kgo calls one promise at a time
-		promise := func(_ *kgo.Record, err error) {
+		promise := func(record *kgo.Record, err error) {
 			if err != nil {
 				p.failure.CompareAndSwap(nil, new(err))
-			} else if left--; left == 0 {
+				return
+			}
+			p.noteSent(record)
+			if left--; left == 0 {
 				p.stalled.Reset(p.timeout)
 				done()
 			}
@@ -156,8 +164,17 @@ func (p *producer) failed() error {
 func (p *producer) commit(at position) error {
 	ctx := p.client.Ctx
 	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
+	var next marks
 	if err == nil && p.group != "" {
-		err = p.ask("write the position to group "+p.group, func() error { return p.writePosition(at) })
+		err = p.ask("find the records in the log", func() (err error) {
+			if next, err = p.nextMarks(); err != nil {
+				return err
+			}
+			return p.checkMarks()
+		})
+	}
+	if err == nil && p.group != "" {
+		err = p.ask("write the position to group "+p.group, func() error { return p.writePosition(at, next) })
 	}
 	switch {
 	case err != nil:
@@ -169,7 +186,8 @@ func (p *producer) commit(at position) error {
 	if err != nil {
 		return err
 	}
-	if p.committed, p.producing = at, false; at.Done && at.Records > 0 {
+	clear(p.sent)
+	if p.committed, p.marks, p.producing = at, next, false; at.Done && at.Records > 0 {
 		// A commit is answered before readers see it, a repeated one after. So the next command finds all records.
 		_ = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
 	}
@@ -177,7 +195,7 @@ func (p *producer) commit(at position) error {
 }
 
 // writePosition uses the epoch under which the position was read: if another run has begun since, it fails.
-func (p *producer) writePosition(at position) error {
+func (p *producer) writePosition(at position, m marks) error {
 	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.group}
 	added, err := add.RequestWith(p.client.Ctx, p.client)
 	if err != nil {
@@ -186,21 +204,25 @@ func (p *producer) writePosition(at position) error {
 	if err := kerr.ErrorForCode(added.ErrorCode); err != nil {
 		return err
 	}
-	offset := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	offset.Offset, offset.Metadata = at.row, new(at.metadata())
 	commit := kmsg.NewTxnOffsetCommitRequest()
 	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group = p.name, p.id, p.epoch, p.group
-	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{
-		{Topic: p.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}},
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.topic}}
+	for n, metadata := range at.metadata(m) {
+		offset := kmsg.NewTxnOffsetCommitRequestTopicPartition()
+		offset.Partition, offset.Offset, offset.Metadata = int32(n), at.row, &metadata
+		commit.Topics[0].Partitions = append(commit.Topics[0].Partitions, offset)
 	}
 	answer, err := commit.RequestWith(p.client.Ctx, p.client)
 	if err != nil {
 		return err
 	}
-	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != len(commit.Topics[0].Partitions) {
 		return cli.ErrNoAnswer
 	}
-	return kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+	for _, partition := range answer.Topics[0].Partitions {
+		err = cmp.Or(err, kerr.ErrorForCode(partition.ErrorCode))
+	}
+	return err
 }
 
 func (p *producer) end(ctx context.Context, how kgo.TransactionEndTry) error {

@@ -114,6 +114,9 @@ func (j *job) send(ctx context.Context, in *input) error {
 		return err
 	}
 	defer producer.close()
+	if err := j.checkPosition(in, producer); err != nil {
+		return err
+	}
 	start := producer.committed
 	s := &sender{job: j, in: in, producer: producer, at: start, rejects: newRejects(in, j.rejected, name)}
 	defer s.rejects.close()

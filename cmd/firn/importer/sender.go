@@ -155,6 +155,7 @@ func (s *sender) take(c *chunk) error {
 		return err
 	}
 	s.at.row, s.at.Records, s.pending = c.piece.Last(), s.at.Records+int64(len(c.records)), s.pending+c.bytes
+	s.at.Marked += int64(len(c.records))
 	err := s.producer.produce(c.records, func() {
 		select {
 		case s.spare <- c:

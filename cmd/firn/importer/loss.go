@@ -1,0 +1,201 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// markerOffsets is how soon after its last record a transaction's marker is expected. If the leader epoch ends earlier,
+// the log may have lost the marker, and aborted the transaction. Reading every last record would take too long.
+const markerOffsets = 10_000
+
+// loss is what the topic lacks of the records that a position counts. Those that retention, compaction or a deletion
+// have removed are not lost.
+type loss struct {
+	cause string // empty if nothing is lost
+	whole bool   // no record is left, so all can be sent again
+	doubt bool   // an unclean election would go unnoticed
+}
+
+// checkPosition compares the committed position with the log. If all its records are lost, the input starts again.
+func (j *job) checkPosition(in *input, p *producer) error {
+	if p.committed.Records == 0 || breakage.ImportTrustsPosition {
+		return nil
+	}
+	var found loss
+	err := p.ask("compare the position with the log", func() (err error) {
+		found, err = p.findLoss(j.topic.partitions)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case found.whole:
+		j.note(fmt.Sprintf("%s: the topic has lost all %d records of earlier runs, so they are sent again", in.name,
+			p.committed.Records))
+		p.committed, p.marks = position{}, nil
+	case found.cause != "":
+		return fmt.Errorf("%s. To send all rows again, which repeats those that the topic has kept, run "+
+			"`firn group delete %s` and repeat this command. Otherwise omit the file, or import into a new topic",
+			found.cause, p.group)
+	case found.doubt:
+		j.noteOnce("the position of an earlier release does not show whether an unclean election has lost its records")
+	}
+	return nil
+}
+
+func (p *producer) findLoss(partitions int32) (loss, error) {
+	if p.incomplete {
+		return loss{cause: "a part of the position is lost, so the topic may lack rows of earlier runs"}, nil
+	}
+	var found loss
+	unmarked := p.committed.Marked < p.committed.Records
+	if unmarked {
+		var err error
+		if found, err = p.judgeUnmarked(partitions); err != nil || found.cause != "" {
+			return found, err
+		}
+	}
+	existing := maps.Clone(p.marks)
+	maps.DeleteFunc(existing, func(partition int32, _ mark) bool { return partition >= partitions })
+	kept, err := p.keptEnds(existing)
+	if err != nil {
+		return loss{}, err
+	}
+	if found.cause = p.marks.lost(kept); found.cause == "" {
+		found.cause, err = p.findAborted(kept)
+		return found, err
+	}
+	found.whole = !unmarked
+	for partition, m := range p.marks {
+		found.whole = found.whole && kept[partition].Offset <= m.first
+	}
+	return found, nil
+}
+
+// judgeUnmarked checks a position of an earlier release, which says only how many records were sent.
+func (p *producer) judgeUnmarked(partitions int32) (found loss, err error) {
+	all := make([]int32, partitions)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	logs, err := p.logEnds(all)
+	if err != nil {
+		return loss{}, err
+	}
+	var offsets int64
+	var epoch int32
+	for _, log := range logs {
+		offsets, epoch = offsets+log.Offset, max(epoch, log.Epoch)
+	}
+	switch found.whole, found.doubt = offsets == 0, epoch > 0; {
+	case offsets < p.committed.Records:
+		found.cause = fmt.Sprintf("the topic has lost rows: earlier runs have sent %d, but it has only %d offsets",
+			p.committed.Records, offsets)
+	case epoch >= records.RestoreEpochs:
+		found.cause = "the topic may have lost rows of earlier runs: it was restored, and the position of an earlier " +
+			"release does not show whether that was after the import"
+	}
+	return found, nil
+}
+
+func (p *producer) epochEnds() records.EpochEnds {
+	return func(ctx context.Context, epochs map[int32]int32) (map[int32]records.EpochEnd, error) {
+		return records.ListEpochEnds(ctx, p.client.Client, p.topic, epochs)
+	}
+}
+
+// keptEnds returns where the epochs of some marks end (KIP-320). Without an epoch, that is the end of the log.
+func (p *producer) keptEnds(of marks) (map[int32]records.EpochEnd, error) {
+	epochs := map[int32]int32{}
+	for partition, m := range of {
+		if m.epoch >= 0 {
+			epochs[partition] = m.epoch
+		}
+	}
+	kept, err := p.epochEnds()(p.client.Ctx, epochs)
+	if err != nil {
+		return nil, err
+	}
+	logs, err := p.logEnds(slices.DeleteFunc(slices.Collect(maps.Keys(of)), func(partition int32) bool {
+		_, known := kept[partition]
+		return known
+	}))
+	maps.Copy(kept, logs)
+	return kept, err
+}
+
+// lost describes the first partition that lacks the last record of its mark. It is empty if there is none.
+func (m marks) lost(kept map[int32]records.EpochEnd) string {
+	for _, partition := range slices.Sorted(maps.Keys(m)) {
+		if end := kept[partition]; end.Offset < m[partition].end || end.Epoch < m[partition].epoch {
+			return fmt.Sprintf("the topic has lost imported rows, as in a restore or an unclean election: "+
+				"partition %d no longer has the one at offset %d", partition, m[partition].end-1)
+		}
+	}
+	return ""
+}
+
+// findAborted describes the first partition that has kept the last record of its mark, but not its commit marker.
+func (p *producer) findAborted(kept map[int32]records.EpochEnd) (string, error) {
+	near := slices.DeleteFunc(slices.Sorted(maps.Keys(p.marks)), func(partition int32) bool {
+		return kept[partition].Offset-p.marks[partition].end > markerOffsets
+	})
+	logs, err := p.logEnds(near)
+	if err != nil {
+		return "", err
+	}
+	for _, partition := range near {
+		m := p.marks[partition]
+		if logs[partition].Epoch == m.epoch {
+			continue
+		}
+		switch aborted, err := p.isAborted(partition, m.end-1); {
+		case err != nil:
+			return "", fmt.Errorf("offset %d of partition %d: %w", m.end-1, partition, err)
+		case aborted:
+			return fmt.Sprintf("the topic has lost imported rows, as in an unclean election: the transaction at "+
+				"offset %d of partition %d was aborted", m.end-1, partition), nil
+		}
+	}
+	return "", nil
+}
+
+// isAborted reports whether an offset has a record that only a read_uncommitted consumer gets.
+func (p *producer) isAborted(partition int32, offset int64) (bool, error) {
+	for _, isolation := range []kgo.IsolationLevel{kgo.ReadCommitted(), kgo.ReadUncommitted()} {
+		fetched, _, err := records.FetchOnce(p.client.Ctx, p.client.Client, p.topic, partition, offset, isolation)
+		switch {
+		case errors.Is(err, kerr.OffsetOutOfRange): // it was deleted
+			return false, nil
+		case err != nil:
+			return false, err
+		case len(fetched.Records) > 0 && fetched.Records[0].Offset == offset:
+			return isolation == kgo.ReadUncommitted(), nil
+		case isolation == kgo.ReadCommitted() && fetched.LastStableOffset <= offset:
+			return false, fmt.Errorf("a transaction is still open, see `firn txn list`: %w", kerr.OffsetNotAvailable)
+		}
+	}
+	return false, nil // it was compacted
+}
+
+// checkMarks fails if the log has lost records of earlier transactions during this run. The next run says what to do.
+func (p *producer) checkMarks() error {
+	if breakage.ImportTrustsPosition {
+		return nil
+	}
+	kept, err := p.keptEnds(p.marks)
+	if cause := p.marks.lost(kept); err == nil && cause != "" {
+		return errors.New(cause + "; run the command again")
+	}
+	return err
+}

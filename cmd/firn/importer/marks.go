@@ -1,0 +1,141 @@
+package importer
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// pageMarks keeps the metadata of an offset near 1 KB, a quarter of the default offset.metadata.max.bytes.
+const pageMarks = 16
+
+// mark says where the records of an input are in one partition.
+type mark struct {
+	first, end int64 // end is 0 if there are none
+	epoch      int32 // the leader epoch of the last record, or -1
+}
+
+// marks has a mark for each partition with records.
+type marks map[int32]mark
+
+// page has some marks as [partition, first, end, epoch]. Page N is in the metadata of the group's partition N.
+type page struct {
+	Marks [][4]int64 `json:"marks,omitempty"`
+	More  int32      `json:"more_pages,omitempty"` // only in page 0
+}
+
+// pages returns at least one page.
+func (m marks) pages() []page {
+	pages := make([]page, 1+max(len(m)-1, 0)/pageMarks)
+	for i, partition := range slices.Sorted(maps.Keys(m)) {
+		to, one := &pages[i/pageMarks], m[partition]
+		to.Marks = append(to.Marks, [4]int64{int64(partition), one.first, one.end, int64(one.epoch)})
+	}
+	pages[0].More = int32(len(pages) - 1)
+	return pages
+}
+
+// parseMarks returns the marks among a group's offsets in a topic. incomplete says that a page is missing.
+func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool) {
+	found := marks{}
+	for n, last := int32(0), int32(0); n <= last; n++ {
+		var one page
+		if json.Unmarshal([]byte(offsets[n].Metadata), &one) != nil {
+			return found, true
+		}
+		last = max(last, one.More)
+		for _, m := range one.Marks {
+			found[int32(m[0])] = mark{first: m[1], end: m[2], epoch: int32(m[3])}
+		}
+	}
+	return found, false
+}
+
+// noteSent adds an acknowledged record to the open transaction.
+func (p *producer) noteSent(record *kgo.Record) {
+	for int(record.Partition) >= len(p.sent) {
+		p.sent = append(p.sent, mark{})
+	}
+	sent := &p.sent[record.Partition]
+	if sent.end == 0 {
+		sent.first = record.Offset
+	}
+	sent.end = max(sent.end, record.Offset+1)
+}
+
+// nextMarks returns the marks after the open transaction, whose records are all acknowledged.
+func (p *producer) nextMarks() (marks, error) {
+	next, written := marks{}, []int32{}
+	maps.Copy(next, p.marks)
+	for i, sent := range p.sent {
+		if sent.end == 0 {
+			continue
+		}
+		if before, known := next[int32(i)]; known {
+			sent.first = before.first
+		}
+		sent.epoch = -1
+		next[int32(i)], written = sent, append(written, int32(i))
+	}
+	logs, err := p.logEnds(written)
+	if err != nil {
+		return nil, err
+	}
+	newest := map[int32]int32{}
+	for partition, log := range logs {
+		if log.Epoch >= 0 {
+			newest[partition] = log.Epoch
+		}
+	}
+	// An election may have followed the last record.
+	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, func(partition int32, traced []records.EpochStart) bool {
+		return traced[0].Offset < next[partition].end
+	})
+	for partition, epochs := range traced {
+		one := next[partition]
+		one.epoch = epochs[0].Epoch
+		next[partition] = one
+	}
+	return next, err
+}
+
+// logEnds returns the leader epoch and the end offset of some partitions.
+func (p *producer) logEnds(partitions []int32) (map[int32]records.EpochEnd, error) {
+	const latest = -1
+	ends := map[int32]records.EpochEnd{}
+	if len(partitions) == 0 {
+		return ends, nil
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic}}
+	for _, partition := range partitions {
+		asked := kmsg.NewListOffsetsRequestTopicPartition()
+		asked.Partition, asked.Timestamp = partition, latest
+		request.Topics[0].Partitions = append(request.Topics[0].Partitions, asked)
+	}
+	response, err := request.RequestWith(p.client.Ctx, p.client)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range response.Topics {
+		for _, listed := range topic.Partitions {
+			if err := kerr.ErrorForCode(listed.ErrorCode); err != nil {
+				return nil, fmt.Errorf("partition %d: %w", listed.Partition, err)
+			}
+			ends[listed.Partition] = records.EpochEnd{Epoch: listed.LeaderEpoch, Offset: listed.Offset}
+		}
+	}
+	if len(ends) < len(partitions) {
+		return nil, cli.ErrNoAnswer
+	}
+	return ends, nil
+}
