@@ -139,7 +139,7 @@ func TestAReplicaFollowsARestoreOfItsSource(t *testing.T) {
 		w.upload("c")
 		w.Equal("further records", w.Poll(consumer), "2:c")
 		w.Equal("the group's records", r.Read("orders", kgo.ConsumerGroup("group")), "1:b 2:c")
-		w.Equal("leader epoch", r.partition().Epoch, w.source.partition().Epoch)
+		w.Equal("leader epoch", r.partition().Epoch, w.source.partition().Epoch+1) // one more at the first new segment
 		_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 		w.Must(err)
 		w.Equal("ids", r.status().Cluster+r.status().Current, old.Hex()+w.source.Image().ClusterID.Hex())

@@ -140,6 +140,36 @@ func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 	})
 }
 
+func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		topic, _ := w.source.Image().Heading("orders")
+		source := w.source.Image().ClusterID
+		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		w.upload("b c")
+		w.source.Stop()
+		own, settings := objectstore.NewMemory(), []string{"firn.object.store=s3://own", "firn.attach=" + sourceURL}
+		r := w.newHost("replica", own, settings...).start()
+		settle()
+		replica := r.Image().ClusterID
+		r.Stop()
+		r = w.newHost("restored-replica", own, settings...).restore(replica)
+		settle()
+		k := r.worker(earliest)
+		w.Equal("records", k.drain(), "0:a 1:b 2:c")
+
+		w.seen.SetRules(refuse("/meta/")) // the replica never sees the shorter log
+		w.withhold(w.keys(topic.ID.Hex())[1:]...)
+		w.source = w.newSource("restored", w.bucket).restore(source)
+		w.upload("x y z")
+		w.seen.SetRules()
+		settle()
+		w.Equal("records after the source's restore", "0:a "+k.drain(), w.source.Read("orders"))
+		r.NewEpoch()
+		w.Equal("records after an election", r.worker().drain(), "")
+	})
+}
+
 func TestAShareGroupStartsAtItsStartOffsetAtTheSource(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a b c d")

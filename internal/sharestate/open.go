@@ -10,6 +10,13 @@ import (
 // maxLineage is how many epochs a state remembers. More than one matters only after several unclean elections.
 const maxLineage = 4
 
+// FollowsRestore reports whether a log was restored or recovered between two of its leader epochs. Either adds 1000 to
+// the highest epoch that it finds, which may be below the last one that a reader has seen.
+func FollowsRestore(before, after kafka.LeaderEpoch) bool {
+	const leastJump = 500
+	return after >= before+leastJump
+}
+
 // EpochStart is the first offset of a leader epoch.
 type EpochStart struct {
 	Epoch  kafka.LeaderEpoch
@@ -37,9 +44,12 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 		return s, nil
 	}
 	s = s.Cut(s.divergence(log))
-	s.LeaderEpoch, s.Lineage = leaderEpoch, slices.Clone(log.Recent().Epochs)
+	if !log.Attached || len(log.Epochs) > 0 { // a read replica may not have read them yet
+		s.Lineage = slices.Clone(log.Recent().Epochs)
+	}
+	s.LeaderEpoch = leaderEpoch
 	own := leaderEpoch
-	if log.Linked { // the leader's epoch leaves no trace, and the source may use its number for other records
+	if log.Linked || log.Attached { // the leader's epoch leaves no trace, and the source may use its number
 		own = kafka.NoLeaderEpoch
 	}
 	if n := len(s.Lineage); n == 0 || s.Lineage[n-1].Epoch < own {
@@ -61,7 +71,7 @@ func (s State) divergence(log Log) int64 {
 	}
 	end, _ := log.endOf(s.LeaderEpoch)
 	if log.Attached {
-		return end
+		return min(end, s.restoredAt(log))
 	}
 	for _, own := range slices.Backward(s.Lineage) {
 		epochEnd, missing := log.endOf(own.Epoch)
@@ -71,6 +81,35 @@ func (s State) divergence(log Log) int64 {
 		end = min(end, own.Offset)
 	}
 	return end
+}
+
+// restoredAt returns where the source of an attached log was restored since the state was opened, or else its end. The
+// state's leader epoch does not show that if the replica was restored too: it is then as high as the source's.
+func (s State) restoredAt(log Log) int64 {
+	known := s.Lineage
+	if n := len(known); n > 1 && known[n-1].Epoch == s.LeaderEpoch && !log.has(known[n-1]) {
+		known = known[:n-1] // earlier releases add the replica's own epoch
+	}
+	if len(known) == 0 {
+		return log.End
+	}
+	before := known[len(known)-1]
+	for _, next := range log.Epochs {
+		if before.Epoch == kafka.NoLeaderEpoch && next.Offset < before.Offset { // it is older than the state
+			continue
+		}
+		if FollowsRestore(before.Epoch, next.Epoch) {
+			return next.Offset
+		}
+		before.Epoch = max(before.Epoch, next.Epoch)
+	}
+	return log.End
+}
+
+// has reports whether the log has an epoch with that start. The first epoch starts at the log start offset.
+func (l Log) has(start EpochStart) bool {
+	return slices.Contains(l.Epochs, start) ||
+		len(l.Epochs) > 0 && l.Epochs[0].Epoch == start.Epoch && l.Epochs[0].Offset > start.Offset
 }
 
 // endOf returns where the epochs up to the given one end, and whether the log is known to have skipped that one.

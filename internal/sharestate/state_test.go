@@ -115,6 +115,35 @@ func TestOpenCutsWhereTheLogsDiverge(t *testing.T) {
 	}
 }
 
+func TestOpenCutsAtARestoreOfTheSourceOfARestoredReplica(t *testing.T) {
+	first, restored := []EpochStart{{0, 0}, {3, 50}}, []EpochStart{{0, 0}, {1000, 40}}
+	for name, c := range map[string]struct {
+		lineage []EpochStart   // as an earlier release has stored it
+		logs    [][]EpochStart // in successive leader epochs of the replica
+		want    int64
+	}{
+		"a restore":                      {logs: [][]EpochStart{first, restored}, want: 40},
+		"its epochs are read later":      {logs: [][]EpochStart{first, nil, restored}, want: 40},
+		"earlier epochs have expired":    {logs: [][]EpochStart{first, {{1000, 60}}}, want: 60},
+		"an election after it":           {logs: [][]EpochStart{first, {{0, 0}, {1000, 40}, {1001, 70}}}, want: 40},
+		"a state of an earlier release":  {lineage: []EpochStart{{0, 0}, {2000, 70}}, logs: [][]EpochStart{restored}, want: 40},
+		"elections at the source":        {logs: [][]EpochStart{first, {{0, 0}, {3, 50}, {4, 60}, {9, 70}}}, want: 100},
+		"a known restore":                {logs: [][]EpochStart{restored, restored, {{1000, 60}, {1001, 70}}}, want: 100},
+		"a restore before the first use": {logs: [][]EpochStart{nil, restored}, want: 100},
+	} {
+		state := State{LeaderEpoch: 2000, Lineage: c.lineage, Start: 100}
+		for _, epochs := range c.logs {
+			var err error
+			if state, err = state.Open(state.LeaderEpoch+1, Log{End: 200, Epochs: epochs, Attached: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if state.Start != c.want {
+			t.Errorf("%s: the state is %+v, want the start %d", name, state, c.want)
+		}
+	}
+}
+
 func TestEncodingIsStable(t *testing.T) {
 	state := State{Epoch: 7, LeaderEpoch: 2, Lineage: []EpochStart{{2, 5}}, Start: 10, Ranges: []Range{{10, 11, Dying, 5}, {13, 20, Done, 0}}}
 	encoded := state.Append(nil)

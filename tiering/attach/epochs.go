@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -23,6 +24,13 @@ const (
 )
 
 func lacksEpochs(m command.AttachedManifest) bool { return len(m.Epochs) == 0 && len(m.Items) > 0 }
+
+func newestEpoch(epochs []command.EpochStart) kafka.LeaderEpoch {
+	if len(epochs) == 0 {
+		return kafka.NoLeaderEpoch
+	}
+	return epochs[len(epochs)-1].Epoch
+}
 
 // readEpochs fills in leader epochs from the newest segment of each manifest. A partition can be served without them.
 func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -43,6 +44,13 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 	}
 	all := slices.Concat(changed, withoutEpochs)
 	p.readEpochs(ctx, all)
+	for i := range all {
+		if served, found := img.PartitionByID(all[i].Partition); found && served.Tier != nil &&
+			sharestate.FollowsRestore(newestEpoch(served.SourceEpochs), newestEpoch(all[i].Epochs)) {
+			// Readers compare their positions only in a new epoch, and a restored replica's is as high as the source's.
+			all[i].LeaderEpoch = max(all[i].LeaderEpoch, served.Epoch+1)
+		}
+	}
 	return all[:len(changed)+len(slices.DeleteFunc(all[len(changed):], lacksEpochs))], nil
 }
 
