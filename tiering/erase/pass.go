@@ -44,6 +44,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 	}
 	p.covered = p.erasure.Partitions[p.tp.Partition]
 	end := coveredEnd(p.leader.Log, p.covered)
+	uncopied := p.awaitLink(end)
 	if err := seal(p.leader.Log, end); err != nil {
 		return err
 	}
@@ -52,6 +53,8 @@ func (p *pass) run(ctx context.Context) (err error) {
 		switch {
 		case err != nil:
 			return err
+		case len(entries) == 0 && uncopied != nil:
+			return cmp.Or(p.damage, p.save(ctx, min(next, end)), uncopied)
 		case len(entries) == 0 && tree.End < end:
 			return cmp.Or(p.damage, p.save(ctx, min(next, end-1)), p.leader.awaitUpload(end))
 		case len(entries) == 0:
@@ -71,6 +74,22 @@ func (p *pass) run(ctx context.Context) (err error) {
 			savedAt = time.Now()
 		}
 	}
+}
+
+// awaitLink fails if a linked log has lost covered records above an offset. Its link copies them again, and they must
+// be erased then.
+func (p *pass) awaitLink(end int64) error {
+	topic, _ := p.options.Metadata.Image().HeadingByID(p.tp.ID)
+	if !topic.Linked() || end >= p.covered.End || p.leader.Log.LatestEpoch() > p.covered.Epoch {
+		return nil
+	}
+	err := fmt.Errorf("link %s to copy the lost offsets %d to %d again: if it is paused, run "+
+		"`firn link resume %[1]s`, and if its source lacks them, `firn link promote %[1]s %[4]s --now`",
+		topic.Link.Name, end, p.covered.End-1, topic.Name)
+	if topic.Link.Is(image.LinkCopying) {
+		return waitingFor("%s", err)
+	}
+	return fmt.Errorf("waiting for %w", err)
 }
 
 // window returns the next remote segments from an offset. Until the bucket reaches end, it leaves out the last one,

@@ -202,6 +202,9 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 		}
 		return 0, s.needEpoch(run.epoch)
 	}
+	if err := s.checkErased(record.Batch(records)); err != nil {
+		return 0, err
+	}
 	lacksTombstones := run.compacted && s.mayLackTombstones()
 	if lacksTombstones && s.Config().CleanupCompact {
 		return 0, stopf(image.StopTombstones, "the copy was behind for longer than delete.retention.ms, and the source "+
@@ -231,6 +234,27 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 	s.totals.bytes.Add(int64(run.size))
 	s.task.bytes.Add(float64(run.size))
 	return run.size, run.err
+}
+
+// checkErased stops a partition at records that an erasure covers but no longer looks for. The log lacks those if it
+// was restored without them, or was promoted before it had copied them again.
+func (s *stream) checkErased(first record.Batch) error {
+	start, index := first.BaseOffset(), int(s.ID().Partition)
+	if isPlaceholder(first) {
+		start = first.NextOffset()
+	}
+	for _, e := range s.task.options.Metadata.Image().Erasures {
+		if e.TopicID != s.ID().ID || index >= len(e.Partitions) {
+			continue
+		}
+		covered := e.Partitions[index]
+		if passed := e.Stage > image.ErasureRewriting || covered.Next >= covered.End; passed &&
+			start < covered.End && first.LeaderEpoch() <= covered.Epoch {
+			return stopf(image.StopDiverged, "the copy has lost offsets %d to %d, and copying them again would "+
+				"bring back records of erasure %s", start, covered.End-1, e.ID.Hex())
+		}
+	}
+	return nil
 }
 
 // noteGap reports the offsets that were skipped after the previous end of the log.
