@@ -14,6 +14,7 @@ func (p *Partition) lead(previous, next *leadership) {
 		p.manager.options.Logger.Warn("discarding local log that lacks the newest records in tiered storage",
 			"partition", p.topicPartition.String(), "end", p.log.EndOffset(), "remote_end", tier.End,
 			"epoch", int32(p.log.LatestEpoch()), "remote_epoch", int32(tier.EndEpoch))
+		p.keepDiverged(next)
 		if err := p.log.StartAs(next.epoch, tier.End); err != nil {
 			p.manager.options.Logger.Error("partition rejects appends: failed to restart its log at the remote end offset",
 				"partition", p.topicPartition.String(), "err", err)
