@@ -22,6 +22,9 @@ type SavedOffsets interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
+// recoveredIndex is the least index of the metadata log after a quorum recovery, which may save offsets for any topic.
+const recoveredIndex = 1 << 32
+
 // undo implements group.Undo with the metadata.
 type undo struct {
 	store       SavedOffsets
@@ -62,7 +65,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 		clear(u.unread)
 		clear(u.ends)
 		for topic := range img.Headings() {
-			if topic.FirstEpoch > 0 {
+			if topic.FirstEpoch > 0 || img.Index >= recoveredIndex {
 				changed = append(slices.Clip(changed), topic.ID)
 			}
 		}
