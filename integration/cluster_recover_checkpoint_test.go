@@ -88,6 +88,8 @@ func TestMissedUploadsReplaceADivergentLog(t *testing.T) {
 		c.loseTheVoter(2)
 		expectEqual(t, "remote end", c.tierOfT().End, 60)
 		expectSame(t, c.read("t", 0, 0), sent)
+		c.sleep(time.Minute)
+		expectWords(t, c.findings(4), "Copies are kept on broker 4")
 	})
 }
 

@@ -27,13 +27,19 @@ func withOneVoter(t *testing.T, body func(c *cluster)) {
 }
 
 // loseTheVoter waits for a checkpoint, destroys node 1, and recovers the stopped node 4.
-func (c *cluster) loseTheVoter(alsoLost ...kafka.BrokerID) {
+func (c *cluster) loseTheVoter(alsoLost ...kafka.BrokerID) *firn.RecoverReport {
 	c.sleep(10 * time.Second)
 	c.crash(loseAllUnsynced, 1)
+	return c.recoverNode4(alsoLost...)
+}
+
+// recoverNode4 is loseTheVoter for a node 1 that has stopped.
+func (c *cluster) recoverNode4(alsoLost ...kafka.BrokerID) *firn.RecoverReport {
 	c.wipe(1)
 	c.voters, c.brokers = []int{4}, []string{address(4)}
-	try(c.recover(4, firn.RecoverOptions{Execute: true, Lost: append(alsoLost, 1)})).orFail(c.t)
+	report := try(c.recover(4, firn.RecoverOptions{Execute: true, Lost: append(alsoLost, 1)})).orFail(c.t)
 	c.begin(4)
+	return report
 }
 
 func TestMissedUndoAndSecondDeletionKeepTheLaterDueTime(t *testing.T) {
@@ -79,7 +85,7 @@ func TestMissedNewPartitionsComeBackFromTheBucket(t *testing.T) {
 			t.Fatalf("the topic has %d partitions, want 2", n)
 		}
 		sent = append(sent, c.batches("t", 1, 100, 20)...)
-		expectSame(t, c.read("t", 1, 0), sent)
+		expectSame(t, c.everything("t", 1), sent)
 	})
 }
 
@@ -150,7 +156,7 @@ func TestMissedDeletionWithAShortReplica(t *testing.T) {
 						return
 					}
 					try(c.undoRecords()).orFail(t)
-					expectSame(t, c.read("t", 0, 0), append(sent[:max(has, 40)], added...))
+					expectSame(t, c.everything("t", 0), append(sent[:max(has, 40)], added...))
 				})
 			})
 		}

@@ -190,7 +190,7 @@ func TestHistory17WhatTheLogDoesNotKnowIsFoundInTheBucket(t *testing.T) {
 				}
 				sent = append(sent, c.batches("events", part, 2000, 600)...)
 				c.sleep(time.Minute)
-				expectSame(t, c.readTo("events", part, 0, int64(len(sent))), sent)
+				expectSame(t, c.everything("events", part), sent)
 			})
 		})
 	}

@@ -94,7 +94,12 @@ func TestAQuorumRecoveryKeepsWhatCheckpointsKnowOfDeletedTopics(t *testing.T) {
 	}
 	isBack := func(c *cluster, sent *[]*kgo.Record) {
 		c.expectOffset("g", "t", 42)
-		c.expectWholeAgain("t", *sent)
+		*sent = append(*sent, c.batches("t", 0, len(*sent), 40)...)
+		expectSame(c.t, c.everything("t", 0), *sent)
+		c.within(time.Minute, "all replicas are in sync", func() bool {
+			p := c.partition("t")
+			return len(p.ISR) == len(p.Replicas)
+		})
 		if listed := c.deletedTopics(); len(listed) > 0 {
 			c.t.Errorf("the list has %+v", listed)
 		}
@@ -200,7 +205,7 @@ func TestAQuorumRecoveryKeepsLocalRecordsHidden(t *testing.T) {
 				expectEqual(t, "log start offset", c.offsetAt("t", 0, earliest), test.start)
 				sent = append(sent[:test.end], c.batches("t", 0, 100, 10)...)
 				try(c.undoRecords()).orFail(t)
-				expectSame(t, c.read("t", 0, 0), sent)
+				expectSame(t, c.everything("t", 0), sent)
 			})
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestLinkChangesAreAllOrNoneAndSurviveAReloadAndARecovery(t *testing.T) {
+func TestLinkChangesAreAllOrNoneAndSurviveAReload(t *testing.T) {
 	db := openState(t, vfs.NewMem())
 	defer closeState(t, db)
 	m, a, b := newMachine(t, db), kafka.TopicID{2}, kafka.TopicID{3}
@@ -55,15 +55,6 @@ func TestLinkChangesAreAllOrNoneAndSurviveAReloadAndARecovery(t *testing.T) {
 	if !reflect.DeepEqual(loaded.Links(), m.image.Links()) {
 		t.Errorf("the links are loaded as %+v", loaded.Links())
 	}
-
-	recovery := &Recovery{batch: db.NewBatch(), image: loaded}
-	defer recovery.batch.Close()
-	promoted := &image.TopicLink{Name: "old", State: image.LinkOpen, Cuts: []image.LinkCut{{Epoch: 1020}}}
-	if err := recovery.PauseLinks(nil, map[kafka.TopicID]*image.TopicLink{b: promoted}); err != nil || !recovery.image.Links()[0].Paused {
-		t.Errorf("the link is not paused: %v", err)
-	}
-	expect(recovery.image, a, image.LinkPaused, 8)
-	expect(recovery.image, b, image.LinkOpen, 1020)
 }
 
 func TestTheRecordOfALinkedTopicKeepsItsEncoding(t *testing.T) {

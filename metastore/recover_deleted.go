@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
 )
 
 // FoundUpload is what the bucket has of the last upload of a deleted partition.
@@ -86,7 +87,7 @@ func survivingUploaders(known *image.DeletedTopic, uploads []FoundUpload,
 const repeatedDeletion = 1
 
 // DeleteTopic repeats a deletion by the lost nodes. The objects stay in the bucket, because the topic's last settings
-// are unknown. If it is undoable, SetDeleted or AddTopic must follow with its current state.
+// are unknown. If it is undoable, SetDeleted or SetTopic must follow with its current state.
 func (r *Recovery) DeleteTopic(id kafka.TopicID, undoable bool) error {
 	deletion := command.DeleteTopic{ID: id, ElapsedMs: r.image.ElapsedMs, Keep: true}
 	if undoable {
@@ -102,23 +103,15 @@ func (r *Recovery) DropDeleted(id kafka.TopicID) error {
 	})
 }
 
-// restoreUndone restores a deleted topic that the lost nodes had brought back. As after an undo, its groups get their
-// saved offsets, and brokers discard the logs from before the deletion.
-func (t *transition) restoreUndone(found *command.RestoredTopic, deleted *image.DeletedTopic) error {
-	groups, firstEpoch := t.savedGroups(found.ID), deleted.NextEpoch()
-	for i := range found.Partitions {
-		found.Partitions[i].LeaderEpoch = max(found.Partitions[i].LeaderEpoch, firstEpoch)
-	}
-	if err := t.restoreTopic(found); err != nil {
-		return err
-	}
-	restored, _ := t.image.TopicByID(found.ID)
-	topic := *restored
-	topic.FirstEpoch, topic.FormerNames = firstEpoch, formerNames(deleted, topic.Name)
-	t.setTopic(&topic)
-	t.saveOffsets(command.SaveOffsets{TopicID: topic.ID, Groups: groups})
-	t.clampOffsets(&topic, deleted)
-	return nil
+// SetDeletedLink replaces the link state that an undo gives a deleted topic.
+func (r *Recovery) SetDeletedLink(deleted image.DeletedTopic, link *image.TopicLink) error {
+	return r.change(func(t *transition) error {
+		topic := *deleted.Topic
+		topic.Link, deleted.Topic = link, &topic
+		t.batch.Set(state.SpaceMetadata, topicKey(keyTopic, topic.ID), encodeTopic(&topic))
+		t.storeDeleted(&deleted, t.image.ElapsedMs)
+		return nil
+	})
 }
 
 // jumpDeletedEpochs is jumpEpochs for deleted topics: the lost nodes may have brought them back in the next epochs.

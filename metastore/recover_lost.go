@@ -1,11 +1,9 @@
 package metastore
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 )
@@ -40,31 +38,12 @@ func (r *Recovery) Lose(lost []kafka.BrokerID) (moved []MovedPartition, err erro
 	return moved, err
 }
 
-// AddTopic restores a topic of which the log does not know, on the brokers that are left. Its partitions need neither
-// replicas nor directories. It is called before Lose.
-func (r *Recovery) AddTopic(topic command.RestoredTopic, lost []kafka.BrokerID) ([]MovedPartition, error) {
-	var placed []MovedPartition
-	err := r.change(func(t *transition) error {
-		left := placementBrokers(t.image, lost)
-		if len(left) == 0 {
-			return fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
-		}
-		for i := range topic.Partitions {
-			place, p := placeInTurn(left, i), &topic.Partitions[i]
-			p.Replicas, p.Directories = place.Replicas, place.Directories
-			placed = append(placed, MovedPartition{
-				Topic: topic.Name, Partition: int32(i), Broker: p.Replicas[0], Tiered: p.Tiered,
-			})
-		}
-		switch deleted, found := t.image.Deleted(topic.ID); {
-		case found && deleted.Topic.Attached(): // the lost nodes had detached it, and restored it from the source
-			t.purgeDeleted(deleted, 0)
-		case found:
-			return t.restoreUndone(&topic, deleted)
-		}
-		return t.restoreTopic(&topic)
-	})
-	return placed, err
+// PlacementBrokers returns the brokers on which SetTopic places partitions.
+func (r *Recovery) PlacementBrokers(lost []kafka.BrokerID) (ids []kafka.BrokerID) {
+	for _, broker := range placementBrokers(r.image, lost) {
+		ids = append(ids, broker.ID)
+	}
+	return ids
 }
 
 // placementBrokers returns the brokers for partitions that only the bucket has. If all are lost, the partitions wait
@@ -98,11 +77,11 @@ func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*ima
 			if keepOthers(p, isLost); len(p.Replicas) > 0 {
 				continue
 			}
-			broker := left[turn%len(left)]
-			p.Replicas, p.ISR, p.Leader = []kafka.BrokerID{broker.ID}, []kafka.BrokerID{broker.ID}, broker.ID
-			p.Directories = []kafka.UUID{broker.Directories[turn/len(left)%len(broker.Directories)]}
+			place := placeInTurn(left, turn)
+			p.Replicas, p.Directories = place.Replicas, place.Directories
+			p.ISR, p.Leader = place.Replicas, place.Replicas[0]
 			moved = append(moved, MovedPartition{
-				Topic: topic.Name, Partition: int32(i), Broker: broker.ID, Tiered: p.Tier != nil,
+				Topic: topic.Name, Partition: int32(i), Broker: p.Leader, Tiered: p.Tier != nil,
 			})
 			turn++
 		}
@@ -150,30 +129,4 @@ func keepOthers(p *image.Partition, isLost func(kafka.BrokerID) bool) {
 	if isLost(p.Leader) {
 		p.Leader = kafka.NoBroker
 	}
-}
-
-// BehindPartition is one that goes on with replicas that may lack committed records.
-type BehindPartition struct {
-	Topic     string
-	Partition int32
-	Brokers   []kafka.BrokerID // that are left
-	Tiered    bool
-}
-
-// Behind lists, before Lose, the partitions that have replicas on other brokers than the lost ones, of which none is
-// known to have all that was committed.
-func (r *Recovery) Behind(lost []kafka.BrokerID) (behind []BehindPartition) {
-	isLost := func(id kafka.BrokerID) bool { return slices.Contains(lost, id) }
-	for topic := range r.image.Topics() {
-		for i, p := range topic.Partitions {
-			left := slices.DeleteFunc(slices.Clone(p.Replicas), isLost)
-			witnessed := len(p.Witnesses) > 0 && !slices.ContainsFunc(p.Witnesses, isLost)
-			if len(left) > 0 && len(left) < len(p.Replicas) && !slices.ContainsFunc(left, p.CountsOn) && !witnessed {
-				behind = append(behind, BehindPartition{
-					Topic: topic.Name, Partition: int32(i), Brokers: left, Tiered: p.Tier != nil,
-				})
-			}
-		}
-	}
-	return behind
 }

@@ -5,14 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
@@ -68,6 +69,9 @@ var errRecovering = errors.New("cluster recovery was interrupted: run `firn clus
 // Recovery makes a stopped node the only voter of its cluster, which has lost the majority of its voters for good. What
 // its log has counts as committed. Nothing is written before Commit.
 type Recovery struct {
+	// Note is kept while Commit runs. If that is interrupted, the next Recovery starts with it.
+	Note []byte
+
 	store         *Store
 	end           Position // of the log
 	configuration raft.Configuration
@@ -106,7 +110,9 @@ func (r *Recovery) read() error {
 	if err != nil {
 		return err
 	}
-	r.unfinished = len(mark) > 0
+	if r.unfinished = len(mark) > 0; r.unfinished {
+		r.Note = mark[1:]
+	}
 	if s.isEmpty() {
 		return fmt.Errorf("%s has no metadata", s.options.Dir)
 	}
@@ -184,75 +190,14 @@ func (r *Recovery) change(make func(t *transition) error) error {
 	return nil
 }
 
-// RaiseLevel continues at a feature level that only the lost nodes had reached.
-func (r *Recovery) RaiseLevel(level int16) error {
-	return r.change(func(t *transition) error {
-		return t.setFeatureLevel(command.SetFeatureLevel{Name: command.Feature, Level: level})
-	})
-}
-
-// SetBrokerConfigs replaces the dynamic settings of some brokers, and under the name "" those of the cluster.
-func (r *Recovery) SetBrokerConfigs(all map[string]map[string]string) error {
-	return r.change(func(t *transition) error {
-		for name, configs := range all {
-			t.image = t.image.WithBrokerConfig(name, configs)
-			t.setConfigs(keyBrokerConfig, name, configs)
-		}
-		return nil
-	})
-}
-
-// Items is a partition's tier state with the top level of its manifest. The state is nil if tiering has not begun.
-func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
-	partition, found := r.image.PartitionByID(tp)
-	if !found {
-		partition, found = r.image.DeletedPartition(tp)
+// Apply runs a command as the state machine would.
+func (r *Recovery) Apply(cmd command.Command) error {
+	if err := command.CheckLevel(cmd, r.image.FeatureLevel(command.Feature)); err != nil {
+		return err
 	}
-	if !found {
-		return nil, nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
-	}
-	step := &transition{batch: r.batch, image: r.image}
-	return partition.Tier, step.items(tp), step.fault
-}
-
-// SetHistory replaces what the metadata says of a partition in the bucket. Uploads that were reserved are forgotten:
-// some of them may be part of the log now. The others stay in the bucket until that is compared with the metadata.
-func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition,
-	endEpoch kafka.LeaderEpoch,
-) error {
 	return r.change(func(t *transition) error {
-		topic, known := t.image.TopicByID(tp.ID)
-		if !known || int(tp.Partition) >= len(topic.Partitions) {
-			return fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
-		}
-		if err := checkRestored(&found, max(1, len(topic.Origins))); err != nil {
-			return err
-		}
-		t.setItems(tp, t.items(tp), found.Items)
-		t.batch.DeleteRange(state.SpaceTier, state.Prefix(partitionKey(keyReservation, tp)))
-		for _, item := range found.Items {
-			t.batch.Delete(state.SpaceTier, uploadKey(keyGarbage, tp, item.Summary().UploadID))
-		}
-		next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
-			p := image.Change(partitions, int(tp.Partition))
-			p.Epoch = max(p.Epoch, found.LeaderEpoch)
-			return partitions
-		})
-		t.setPartition(next, int(tp.Partition))
-		t.image = t.image.WithTopic(next)
-		before := tierOf(topic.Partitions[tp.Partition])
-		version := max(found.Version, before.Version) + epochJump
-		if t.image.FeatureLevel(command.Feature) == 0 {
-			endEpoch = kafka.NoLeaderEpoch // its format has none
-		} else if before.End == found.End && before.HasEndEpoch() {
-			endEpoch = before.EndEpoch
-		}
-		t.setTier(tp, next.Partitions[tp.Partition].Epoch, image.TierState{
-			Start: found.Start, End: found.End, Version: version, Bytes: found.Bytes, Segments: found.Segments,
-			EndEpoch: max(endEpoch, 0), EndsInEpochZero: endEpoch == 0,
-			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
-		})
-		return nil
+		_, err := t.apply(cmd)
+		return err
 	})
 }
 
@@ -269,6 +214,7 @@ func (r *Recovery) Commit(address string) error {
 		},
 		(*transition).jumpEpochs,
 		(*transition).jumpDeletedEpochs,
+		(*transition).jumpSchemaIDs,
 		(*transition).fenceAll,
 	} {
 		if err := r.change(make); err != nil {
@@ -278,7 +224,7 @@ func (r *Recovery) Commit(address string) error {
 	r.batch.Set(state.SpaceApplied, nil, encodeNumber(int64(r.image.Index)))
 	stable := r.store.stable
 	for _, step := range []func() error{
-		func() error { return stable.Set([]byte(recoveringKey), []byte{1}) },
+		func() error { return stable.Set([]byte(recoveringKey), append([]byte{1}, r.Note...)) },
 		func() error { return r.batch.Commit(state.Synced) },
 		r.begin,
 		func() error { return stable.Set([]byte(foundingKey), nil) },
@@ -327,6 +273,14 @@ func (t *transition) fenceAll() error {
 		fenced := *broker
 		fenced.Fenced = true
 		t.setBroker(&fenced)
+	}
+	return nil
+}
+
+// jumpSchemaIDs skips the ids that the lost nodes may have assigned since their last checkpoint.
+func (t *transition) jumpSchemaIDs() error {
+	if topic, found := t.image.SchemasTopic(kafka.UUID{}); found && !breakage.RecoveryKeepsOutdated {
+		t.setTopic(topic.WithConfigs(settings.SkipRegistryIDs(topic.Configs)))
 	}
 	return nil
 }

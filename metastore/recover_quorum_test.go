@@ -130,6 +130,7 @@ func TestARecoveryIsCutShort(t *testing.T) {
 				}
 				return nil
 			})))
+			r.Note = []byte("losses")
 			err := r.Commit("n3:9093")
 			done()
 			if err != nil {
@@ -175,6 +176,9 @@ func (c *cluster) afterwards(disk *vfs.MemFS) string {
 	defer done()
 	if r.Unfinished() != (outcome == "refused") {
 		c.t.Errorf("the recovery is unfinished: %t, and the node %s", r.Unfinished(), outcome)
+	}
+	if (string(r.Note) == "losses") != r.Unfinished() {
+		c.t.Errorf("the note is %q, and the node %s", r.Note, outcome)
 	}
 	if _, found := r.Image().Topic("events"); !found {
 		c.t.Error("the topic is gone")

@@ -2,71 +2,74 @@ package metastore
 
 import (
 	"fmt"
-	"maps"
+	"math"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/metastore/state"
 )
 
-// UpdateTopic gives a known topic the settings and the partition count that it has in the bucket. It places new
-// partitions on the brokers that are not lost. SetHistory adds their remote segments.
-func (r *Recovery) UpdateTopic(found command.RestoredTopic, lost []kafka.BrokerID) ([]MovedPartition, error) {
-	var placed []MovedPartition
-	topic, known := r.image.TopicByID(found.ID)
-	if !known {
-		return nil, fmt.Errorf("topic %s: %w", found.ID, kafka.UnknownTopicID)
-	}
-	left := placementBrokers(r.image, lost)
-	create := command.CreatePartitions{TopicID: topic.ID, Existing: int32(len(topic.Partitions))}
-	for i := len(topic.Partitions); i < len(found.Partitions); i++ {
-		if len(left) == 0 {
-			return nil, fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
-		}
-		partition := placeInTurn(left, i)
-		create.Partitions = append(create.Partitions, partition)
-		placed = append(placed, MovedPartition{
-			Topic: topic.Name, Partition: int32(i), Broker: partition.Replicas[0], Tiered: found.Partitions[i].Tiered,
-		})
-	}
-	if len(placed) == 0 && maps.Equal(topic.Configs, found.Configs) {
-		return nil, nil
-	}
-	return placed, r.change(func(t *transition) error {
-		next := topic.WithConfigs(found.Configs)
-		if wanted := topic.WantedReplicas(); len(placed) > 0 && wanted > 1 { // the controller adds the other replicas
-			next.ReplicationFactor = int16(wanted)
-		}
-		if t.setTopic(next); len(placed) == 0 {
-			return nil
-		}
-		return t.createPartitions(create)
-	})
-}
-
-// RaiseEpochs gives the partitions of a known topic the leader epochs that they have in the bucket, where those are
-// higher. The jump in Commit is not enough: a promotion that only the lost nodes had may have added as much.
-func (r *Recovery) RaiseEpochs(found command.RestoredTopic) error {
-	return r.change(func(t *transition) error {
+// SetTopic adds a topic or updates the one with its id, and returns the partitions that it has placed. The others keep
+// their replicas. It is called before Lose. SetHistory adds the remote segments.
+func (r *Recovery) SetTopic(found command.RestoredTopic, lost []kafka.BrokerID) (placed []MovedPartition, err error) {
+	err = r.change(func(t *transition) error {
 		topic, known := t.image.TopicByID(found.ID)
 		if !known {
-			return fmt.Errorf("topic %s: %w", found.ID, kafka.UnknownTopicID)
+			if err := t.image.CheckNewTopicName(found.Name); err != nil {
+				return err
+			}
+			topic = t.topicWithoutLogs(found.ID, found.Name)
 		}
-		var raised []int
+		brokers := placementBrokers(t.image, lost)
+		if len(brokers) == 0 && len(found.Partitions) > len(topic.Partitions) {
+			return fmt.Errorf("topic %s requires a broker: %w", topic.Name, kafka.InvalidReplicationFactor)
+		}
 		next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
-			for i := range min(len(partitions), len(found.Partitions)) {
-				if epoch := found.Partitions[i].LeaderEpoch; epoch > partitions[i].Epoch {
-					image.Change(partitions, i).Epoch, raised = epoch, append(raised, i)
+			for i := range found.Partitions {
+				if i == len(partitions) {
+					partitions = append(partitions, newPartition(new(placeInTurn(brokers, i))))
+					placed = append(placed, MovedPartition{
+						Topic: topic.Name, Partition: int32(i), Broker: partitions[i].Leader,
+						Tiered: found.Partitions[i].Tiered,
+					})
 				}
+				// The jump in Commit is not enough: a promotion that only the lost nodes had may have added as much.
+				p := image.Change(partitions, i)
+				p.Epoch = max(p.Epoch, topic.FirstEpoch, found.Partitions[i].LeaderEpoch)
 			}
 			return partitions
 		})
-		for _, i := range raised {
+		if next.Configs = found.Configs; len(found.Origins) > 1 {
+			next.Origins = found.Origins
+		}
+		wanted := max(topic.WantedReplicas(), int(found.ReplicationFactor))
+		if wanted > 1 && (len(placed) > 0 || wanted > topic.WantedReplicas()) { // the controller adds the replicas
+			next.ReplicationFactor = int16(wanted)
+		}
+		for i := range next.Partitions {
 			t.setPartition(next, i)
 		}
-		t.image = t.image.WithTopic(next)
+		t.setTopic(next)
 		return nil
 	})
+	return placed, err
+}
+
+// topicWithoutLogs returns a topic without partitions. If it was deleted, it continues as after an undo: it keeps its
+// saved offsets, and brokers discard the logs from before the deletion.
+func (t *transition) topicWithoutLogs(id kafka.TopicID, name string) *image.Topic {
+	topic := &image.Topic{ID: id, Name: name}
+	if deleted, found := t.image.Deleted(id); found {
+		groups := t.savedGroups(id)
+		if t.purgeDeleted(deleted, 0); !deleted.Topic.Attached() {
+			topic.FirstEpoch, topic.FormerNames = deleted.NextEpoch(), formerNames(deleted, name)
+		}
+		t.storeSaved(id, groups)
+	}
+	t.batch.Delete(state.SpaceTier, topicKey(keyDeletedTopic, id)) // its objects are not garbage
+	return topic
 }
 
 // placeInTurn spreads single replicas over brokers, and over the directories of each.
@@ -75,5 +78,111 @@ func placeInTurn(brokers []*image.Broker, turn int) command.NewPartition {
 	return command.NewPartition{
 		Replicas:    []kafka.BrokerID{broker.ID},
 		Directories: []kafka.UUID{broker.Directories[turn/len(brokers)%len(broker.Directories)]},
+	}
+}
+
+// Items is a partition's tier state with the top level of its manifest. The state is nil if tiering has not begun.
+func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
+	partition, found := r.image.PartitionByID(tp)
+	if !found {
+		partition, found = r.image.DeletedPartition(tp)
+	}
+	if !found {
+		return nil, nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
+	}
+	step := &transition{batch: r.batch, image: r.image}
+	return partition.Tier, step.items(tp), step.fault
+}
+
+// changePartition makes a change that concerns one partition of an existing topic.
+func (r *Recovery) changePartition(tp kafka.TopicIDPartition, make func(*transition, *image.Partition) error) error {
+	partition, found := r.image.PartitionByID(tp)
+	if !found {
+		return fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicOrPartition)
+	}
+	return r.change(func(t *transition) error { return make(t, partition) })
+}
+
+// SetHistory replaces what the metadata says of a partition in the bucket. Uploads that were reserved are forgotten:
+// some of them may be part of the log now. The others stay in the bucket until that is compared with the metadata.
+func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition,
+	endEpoch kafka.LeaderEpoch,
+) error {
+	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
+		topic, _ := t.image.HeadingByID(tp.ID)
+		if err := checkRestored(&found, max(1, len(topic.Origins))); err != nil {
+			return err
+		}
+		t.setItems(tp, t.items(tp), found.Items)
+		t.batch.DeleteRange(state.SpaceTier, state.Prefix(partitionKey(keyReservation, tp)))
+		for _, item := range found.Items {
+			t.batch.Delete(state.SpaceTier, uploadKey(keyGarbage, tp, item.Summary().UploadID))
+		}
+		before := tierOf(p)
+		if t.image.FeatureLevel(command.Feature) == 0 {
+			endEpoch = kafka.NoLeaderEpoch // its format has none
+		} else if before.End == found.End && before.HasEndEpoch() {
+			endEpoch = before.EndEpoch
+		}
+		t.setTier(tp, p.Epoch, image.TierState{
+			Start: found.Start, End: found.End, Version: max(found.Version, before.Version) + epochJump,
+			Bytes: found.Bytes, Segments: found.Segments, EndEpoch: max(endEpoch, 0), EndsInEpochZero: endEpoch == 0,
+			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
+		})
+		return nil
+	})
+}
+
+// SetCeiling sets the lowest offset for a new record of a partition. It requires feature level 9.
+func (r *Recovery) SetCeiling(tp kafka.TopicIDPartition, ceiling int64) error {
+	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
+		if tier := tierOf(p); ceiling > max(tier.Ceiling, tier.End) {
+			tier.Ceiling = ceiling
+			t.setTier(tp, p.Epoch, tier)
+		}
+		return nil
+	})
+}
+
+// CapOffsets moves the offsets that groups have committed to a topic up to a time back to ends, by partition, as an
+// undo does. It requires feature level 3.
+func (r *Recovery) CapOffsets(id kafka.TopicID, atMs int64, ends []int64) error {
+	return r.change(func(t *transition) error {
+		t.batch.Set(state.SpaceTier, topicKey(keyUndoEnds, id), encodeUndoEnds(undoEnds{atMs: atMs, offsets: ends}))
+		t.saveOffsets(command.SaveOffsets{TopicID: id, Groups: t.savedGroups(id)})
+		return nil
+	})
+}
+
+// AddOffsets saves offsets that the coordinators commit for the groups that have none, as after an undo. CapOffsets
+// does not apply to them. They replace those that are saved already if they are newer. It requires feature level 3.
+func (r *Recovery) AddOffsets(id kafka.TopicID, groups []command.SavedGroup, newer bool) error {
+	return r.change(func(t *transition) error {
+		saved := map[string][]command.SavedOffset{}
+		for _, group := range t.savedGroups(id) {
+			saved[group.Name] = group.Offsets
+		}
+		for i, group := range groups {
+			preferred, others := saved[group.Name], group.Offsets
+			if newer {
+				preferred, others = others, preferred
+			}
+			groups[i].Offsets = mergeOffsets(preferred, others)
+		}
+		t.storeSaved(id, groups)
+		return nil
+	})
+}
+
+// mergeOffsets returns one offset for each partition, in order.
+func mergeOffsets(preferred, others []command.SavedOffset) []command.SavedOffset {
+	all := slices.Concat(preferred, others)
+	slices.SortStableFunc(all, func(a, b command.SavedOffset) int { return int(a.Partition) - int(b.Partition) })
+	return slices.CompactFunc(all, func(a, b command.SavedOffset) bool { return a.Partition == b.Partition })
+}
+
+func (t *transition) storeSaved(id kafka.TopicID, groups []command.SavedGroup) {
+	for _, group := range groups {
+		t.batch.Set(state.SpaceTier, savedOffsetsKey(id, group.Name), encodeSavedOffsets(group.Offsets))
 	}
 }

@@ -14,16 +14,17 @@ import (
 )
 
 // recoverFirstNode destroys the nodes 2 and 3, and recovers the stopped node 1.
-func (c *cluster) recoverFirstNode() {
+func (c *cluster) recoverFirstNode() *firn.RecoverReport {
 	c.Helper()
 	c.nodes[1].Crash(machine.LoseNothing)
 	c.nodes[2].Crash(machine.LoseNothing)
 	config, dependencies := c.Setup()
 	options := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{2, 3}}
-	_, err := firn.Recover(c.Ctx(), config, dependencies, options)
+	report, err := firn.Recover(c.Ctx(), config, dependencies, options)
 	c.Must(err)
 	c.Seeds = c.Seeds[:1]
 	c.Start()
+	return report
 }
 
 // Node 1 knows of the deletion, and its last upload is pending. With progress, the checkpoint has another partition's.

@@ -2,6 +2,7 @@ package link
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,7 +47,10 @@ func (w *world) missAbortMarker(knowsDeletion bool, elections int) {
 	}
 	w.source.Write("a", 0, "z")
 	w.target.Bucket.SetRules()
-	w.target.recoverFirstNode()
+	warnings := strings.Join(w.target.recoverFirstNode().Warnings, " ")
+	if !knowsDeletion && !strings.Contains(warnings, "--copy-anew") {
+		w.Errorf("the recovery does not warn of the marker: %q", warnings)
+	}
 	time.Sleep(time.Minute)
 	if knowsDeletion {
 		w.target.Post(view.PathUndoTopic+"/a", `{"accept_loss":true}`)

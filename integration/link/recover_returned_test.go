@@ -9,7 +9,6 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 )
 
-// The link of the checkpoint lists topic a as deleted, although the recovery brings it back.
 func TestCopyAnewReplacesAReturningCopyWithAnAbortMarker(t *testing.T) {
 	withThreeNodes(t, func(w *world) {
 		producer := w.source.begin("t", "a", "y")
@@ -20,7 +19,7 @@ func TestCopyAnewReplacesAReturningCopyWithAnAbortMarker(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		w.Must(producer.EndTransaction(w.Ctx(), kgo.TryCommit))
 		w.target.recoverFirstNode()
-		time.Sleep(10 * time.Second)
+		w.undoMissedDeletion()
 		w.Must(w.resumeLink(link.Change{}))
 		w.awaitStates("a=stopped b=following")
 		w.Must(w.resumeLink(link.Change{CopyAnew: true}, "a"))
@@ -37,6 +36,7 @@ func TestAReturningCopyIsResumedByItsName(t *testing.T) {
 		w.target.live().DeleteTopic("a")
 		time.Sleep(2 * time.Minute)
 		w.target.recoverFirstNode()
+		w.undoMissedDeletion()
 		w.awaitStates("a=paused b=paused")
 		w.Must(w.resumeLink(link.Change{}, "b"), w.resumeLink(link.Change{}, "a"))
 		w.awaitStates("a=following b=following")

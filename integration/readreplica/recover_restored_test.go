@@ -38,7 +38,7 @@ func (w *world) restoreOrdersAndRecover(voter, survivor *host) {
 	w.Must(voter.attachments().Detach(w.Ctx(), old.Hex()), voter.restoreTopic(old, "orders"))
 	voter.start().Write("orders", 0, "b")
 	settle()
-	w.Equal("remote end offset", voter.partition().Tier.End, 2)
+	w.Equal("the new record is uploaded", voter.partition().Tier.End > 1, true)
 	voter.Crash(machine.LoseNothing)
 	survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
 	config, dependencies := survivor.Setup()
@@ -48,21 +48,20 @@ func (w *world) restoreOrdersAndRecover(voter, survivor *host) {
 	settle()
 }
 
-func TestASecondDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
+func TestMissedDetachIsRepeatedWithoutTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 	for _, prefix := range []string{"", "old."} {
 		t.Run("prefix="+prefix, func(t *testing.T) {
 			run(t, func(w *world) {
 				voter, survivor := w.attachOrders(prefix)
-				old := w.source.Image().ClusterID
 				survivor.Stop()
 				w.restoreOrdersAndRecover(voter, survivor)
 				survivor.Write("orders", 0, "c")
 				survivor.Commit("group", "orders", 0, 2)
 				settle()
-				w.Must(survivor.attachments().Detach(w.Ctx(), old.Hex()))
+				w.Equal("attachments", len(survivor.Image().Attachments()), 0)
 				time.Sleep(20 * time.Minute)
 				w.Equal("topics", survivor.Topics(), "[orders]")
-				w.Equal("records", survivor.Read("orders"), "0:a 1:b 2:c")
+				w.Equal("records", survivor.values("orders"), "a b c")
 				w.Equal("offsets", survivor.Committed("group"), "[orders-0@2]")
 			})
 		})

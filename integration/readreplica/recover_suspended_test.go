@@ -18,6 +18,6 @@ func TestMissedRestoreOfATopicThatTheSourceHadDeletedIsRecovered(t *testing.T) {
 		w.source.Post(view.PathUndoTopic+"/orders", "{}")
 		settle()
 		w.restoreOrdersAndRecover(voter, survivor)
-		w.Equal("records", survivor.Read("orders"), "0:a 1:b")
+		w.Equal("records", survivor.values("orders"), "a b")
 	})
 }

@@ -1,7 +1,10 @@
 package readreplica
 
 import (
+	"fmt"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
@@ -31,11 +34,15 @@ func (w *world) voterAndBroker() (voter, broker *host) {
 	return voter.start(), broker.start()
 }
 
+// values returns the records of a topic without their offsets, which have gaps after a restore or a recovery.
+func (h *host) values(topic string) string {
+	return regexp.MustCompile(`\d+:`).ReplaceAllString(h.Read(topic), "")
+}
+
 func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 	for _, name := range []string{"a_b", "a.b"} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(w *world) {
-				w.MayEndWith("attachment_topics_skipped")
 				w.source.create("a_b", 1)
 				w.source.Write("a_b", 0, "attached")
 				w.orders("a")
@@ -68,9 +75,9 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 				survivor.Write(name, 0, "later")
 				w.source.Write("a_b", 0, "more")
 				w.upload("b")
-				w.Equal("topics", survivor.Topics(), []string{name, "orders"})
-				w.Equal("records of the tiered topic", survivor.Read(name), "0:own 1:later")
-				w.Equal("records of the attached topic", survivor.Read("orders"), "0:a 1:b")
+				w.Equal("topics", survivor.Topics(), []string{name})
+				w.Equal("records of the tiered topic", survivor.values(name), "own later")
+				w.Equal("attachments", len(survivor.Image().Attachments()), 0)
 				w.Equal("records in the source's bucket", w.replica().Read("a_b"), "0:attached 1:more")
 			})
 		})
@@ -80,7 +87,6 @@ func TestMissedDetachKeepsTheTieredTopicThatTookTheName(t *testing.T) {
 // The restored topic has the name and the id of the attached one.
 func TestMissedDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 	run(t, func(w *world) {
-		w.MayEndWith("attachment_failing")
 		w.orders("a")
 		member := func(id string) *host {
 			h := w.newSource("r"+id, w.bucket)
@@ -101,7 +107,7 @@ func TestMissedDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 		w.Must(voter.attachments().Detach(w.Ctx(), old.Hex()), voter.restoreTopic(old, "orders"))
 		voter.start().Write("orders", 0, "b")
 		settle()
-		w.Equal("remote end offset", voter.partition().Tier.End, 2)
+		w.Equal("the new record is uploaded", voter.partition().Tier.End > 1, true)
 		voter.Crash(machine.LoseNothing)
 
 		survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
@@ -118,6 +124,38 @@ func TestMissedDetachKeepsTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 		survivor.Stop()
 		survivor.start()
 		settle()
-		w.Equal("records", survivor.Read("orders"), "0:a 1:b 2:c")
+		w.Equal("records", survivor.values("orders"), "a b c")
 	})
+}
+
+func TestMissedAttachmentAndSettingOfAnAttachedTopicAreKept(t *testing.T) {
+	for _, known := range []bool{false, true} {
+		t.Run(fmt.Sprint("known=", known), func(t *testing.T) {
+			run(t, func(w *world) {
+				w.orders("a")
+				voter, survivor := w.voterAndBroker()
+				if settle(); !known {
+					survivor.Stop()
+				}
+				_, err := voter.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+				w.Must(err)
+				if settle(); known {
+					survivor.Stop()
+				}
+				w.Must(voter.Alter("orders", "firn.export.interval.ms", "90000"))
+				time.Sleep(2 * time.Minute)
+				voter.Crash(machine.LoseNothing)
+				survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
+				config, dependencies := survivor.Setup()
+				options := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}
+				_, err = firn.Recover(w.Ctx(), config, dependencies, options)
+				w.Must(err)
+				survivor.start()
+				w.upload("b")
+				w.Equal("records", survivor.Read("orders"), "0:a 1:b")
+				topic, _ := survivor.Image().Heading("orders")
+				w.Equal("setting", topic.Configs["firn.export.interval.ms"], "90000")
+			})
+		})
+	}
 }

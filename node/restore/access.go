@@ -3,26 +3,49 @@ package restore
 import (
 	"slices"
 
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// accessCommands bring back ACLs, credentials and quotas.
-func accessCommands(from *checkpoint.Access) []command.Command {
+func takeACLs(t *target) error {
+	if breakage.RecoveryKeepsOutdated && t.replaces {
+		return nil
+	}
 	var commands []command.Command
-	for some := range slices.Chunk(from.ACLs, command.MaxAccessChanges) {
+	for some := range slices.Chunk(slices.Collect(t.outdated().ACLs()), command.MaxAccessChanges) {
+		commands = append(commands, command.AlterACLs{Remove: some})
+	}
+	for some := range slices.Chunk(t.from.Access.ACLs, command.MaxAccessChanges) {
 		commands = append(commands, command.AlterACLs{Add: some})
 	}
-	for some := range slices.Chunk(from.Credentials, command.MaxAccessChanges) {
-		commands = append(commands, command.AlterCredentials{Set: some})
-	}
-	for some := range slices.Chunk(from.Quotas, command.MaxAccessChanges) {
-		commands = append(commands, command.AlterQuotas{Quotas: some})
-	}
-	return commands
+	return t.apply(commands...)
 }
 
-// reportAccess says what becomes of them. A node to which topics are added keeps its own.
+func takeUsers(t *target) error {
+	var commands []command.Command
+	for credential := range t.outdated().Credentials() {
+		commands = append(commands, command.AlterCredentials{Remove: []access.CredentialID{credential.ID()}})
+	}
+	for some := range slices.Chunk(t.from.Access.Credentials, command.MaxAccessChanges) {
+		commands = append(commands, command.AlterCredentials{Set: some})
+	}
+	return t.apply(commands...)
+}
+
+func takeQuotas(t *target) error {
+	var commands []command.Command
+	for quota := range t.outdated().Quotas() {
+		quota.Value = 0
+		commands = append(commands, command.AlterQuotas{Quotas: []access.Quota{quota}})
+	}
+	for some := range slices.Chunk(t.from.Access.Quotas, command.MaxAccessChanges) {
+		commands = append(commands, command.AlterQuotas{Quotas: some})
+	}
+	return t.apply(commands...)
+}
+
+// reportAccess counts ACLs, users and quotas. A node to which topics are added keeps its own.
 func (r *restoration) reportAccess(report *RestoreReport) {
 	from := &r.plan.Access
 	if r.existing && len(r.options.Topics) > 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	plan "github.com/firnlog/firn/tiering/restore"
 )
 
 // checkDetached rejects a restore into a read replica of one of the clusters that have written a topic.
@@ -26,20 +27,51 @@ func checkDetached(img *image.Image, origins []kafka.UUID) error {
 // restoreAttachment brings back an attachment and its topics without contacting the source. They are served once the
 // restored node has read the source's checkpoint.
 func restoreAttachment(ctx context.Context, b *base.Base, a checkpoint.Attachment) error {
-	if _, err := b.Meta.Propose(ctx, a.Attach); err != nil {
-		return err
-	}
-	for topics := range slices.Chunk(a.Attached, maxRestored) {
-		for i := range topics {
-			topics[i].Brokers = []kafka.BrokerID{b.Config.NodeID}
+	return restoreTarget(ctx, b, &plan.Plan{Attachments: []checkpoint.Attachment{a}}).restore(attachmentsStep)
+}
+
+// detachOutdated removes the attachments that the checkpoint does not have, which frees the names of their topics.
+func (c *recovery) detachOutdated() error {
+	for _, a := range c.survived.Attachments() {
+		same := func(b checkpoint.Attachment) bool { return a.Cluster == b.Cluster && a.Prefix == b.Prefix }
+		if slices.ContainsFunc(c.found.Attachments, same) {
+			continue
 		}
-		stored, _ := b.Meta.Image().Attachment(a.Cluster)
-		_, err := b.Meta.Propose(ctx, command.FollowSource{
-			Cluster: a.Cluster, Revision: stored.Revision, Current: a.Cluster, Topics: topics,
-		})
-		if err != nil {
+		if err := c.apply(command.Detach{Cluster: a.Cluster}); err != nil {
 			return err
+		}
+		c.report.warn("The lost nodes had detached cluster %s. The recovery repeats that.", a.Cluster.Hex())
+	}
+	return nil
+}
+
+// takeAttachments removes no topics: the next checkpoint of the source decides which exist.
+func takeAttachments(t *target) error {
+	for _, a := range t.from.Attachments {
+		if err := t.apply(a.Attach); err != nil {
+			return err
+		}
+		for topics := range slices.Chunk(a.Attached, maxRestored) {
+			if err := t.takeAttached(a.Cluster, topics); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+func (t *target) takeAttached(source kafka.UUID, topics []command.AttachedTopic) error {
+	for i := range topics {
+		topics[i].Brokers = t.brokers
+	}
+	stored, _ := t.image().Attachment(source)
+	err := t.apply(command.FollowSource{
+		Cluster: source, Revision: stored.Revision, Current: stored.Current, Topics: topics,
+	})
+	for i := 0; i < len(topics) && err == nil; i++ { // FollowSource keeps the replica's own settings of a known topic
+		if topic, _ := t.image().HeadingByID(topics[i].ID); topic.Source == source {
+			err = t.apply(alterations(command.ResourceTopic, topic.Name, topic.Configs, topics[i].Configs)...)
+		}
+	}
+	return err
 }

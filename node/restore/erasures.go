@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
-	plan "github.com/firnlog/firn/tiering/restore"
 )
 
 // checkErasures rejects a restore into a cluster that could not continue a running erasure.
@@ -26,22 +24,16 @@ func (r *restoration) checkErasures(target *image.Image) error {
 
 // restoreErasures comes after the topics, because an erasure takes an unknown topic for dropped.
 func (r *restoration) restoreErasures(ctx context.Context, b *base.Base) error {
-	for _, e := range r.plan.Erasures {
-		if e.Stage == image.ErasureDone && b.Meta.Image().FeatureLevel(command.Feature) < command.Level6 {
-			continue // its receipt is in the bucket
-		}
-		if _, err := b.Meta.Propose(ctx, command.StartErasure{Erasure: *e, Restored: true}); err != nil {
-			return fmt.Errorf("restore erasure %s: %w", e.ID.Hex(), err)
-		}
-	}
-	return nil
+	return restoreTarget(ctx, b, r.plan).restore(erasuresStep)
 }
 
-// recoverErasures takes over the erasures that the lost nodes had started or continued.
-func recoverErasures(left *metastore.Recovery, found *plan.Continued) error {
-	for _, e := range found.Erasures {
-		if err := left.SetErasure(*e); err != nil {
-			return fmt.Errorf("recover erasure %s: %w", e.ID.Hex(), err)
+func takeErasures(t *target) error {
+	for _, e := range t.from.Erasures {
+		if e.Stage == image.ErasureDone && t.image().FeatureLevel(command.Feature) < command.Level6 {
+			continue // its receipt is in the bucket
+		}
+		if err := t.apply(command.StartErasure{Erasure: *e, Restored: true}); err != nil {
+			return fmt.Errorf("erasure %s: %w", e.ID.Hex(), err)
 		}
 	}
 	return nil

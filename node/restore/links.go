@@ -3,42 +3,83 @@ package restore
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
 // restoreLinks brings back the links, paused.
 func (r *restoration) restoreLinks(ctx context.Context, b *base.Base) error {
-	for _, stored := range r.plan.Links {
+	return restoreTarget(ctx, b, r.plan).restore(linksStep)
+}
+
+// takeLinks pauses the links. A promotion may be lost, and the link would then drop the records written since.
+func takeLinks(t *target) error {
+	var commands []command.Command
+	for _, link := range t.outdated().Links() {
+		if !slices.ContainsFunc(t.from.Links, func(other *image.Link) bool { return other.Name == link.Name }) {
+			commands = append(commands, command.ChangeLink{Link: link, Delete: true})
+		}
+	}
+	for _, stored := range t.from.Links {
 		link := *stored
 		link.Paused, link.Revision = !link.Promoted, 0
-		if _, err := b.Meta.Propose(ctx, command.ChangeLink{Link: &link}); err != nil {
-			return fmt.Errorf("restore link %s: %w", link.Name, err)
+		if before, found := t.image().Link(link.Name); found {
+			link.Revision = before.Revision
+		}
+		commands = append(commands, command.ChangeLink{Link: &link})
+	}
+	return t.apply(commands...)
+}
+
+// restoreTopicLink gives a restored topic its link state.
+func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic *plan.Topic) error {
+	link := r.plan.TopicLinks[topic.ID]
+	if link == nil {
+		return nil
+	}
+	ends := make([]int64, len(topic.Partitions))
+	for i := range ends {
+		ends[i] = topic.Partitions[i].End
+	}
+	restored, _ := b.Meta.Image().Heading(topic.Name) // it has a new id if it was not tiered
+	return restoreTarget(ctx, b, r.plan).takeLinkState(restored, link, ends)
+}
+
+func (c *recovery) takeLinkStates() error {
+	img := c.image()
+	for topic := range img.Headings() {
+		if err := c.takeLinkState(topic, c.found.TopicLinks[topic.ID], c.logEnds(topic.ID)); err != nil {
+			return fmt.Errorf("topic %s: %w", topic.Name, err)
+		}
+	}
+	for deleted := range img.DeletedTopics() {
+		if link := c.found.TopicLinks[deleted.Topic.ID].Recovered(); link != nil {
+			if err := c.left.SetDeletedLink(*deleted, link); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// restoreTopicLink gives a restored topic its link state.
-func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic *plan.Topic) error {
-	link := r.plan.TopicLinks[topic.ID].Recovered()
-	if link == nil {
+// takeLinkState replaces the link state of a topic whose logs continue at ends. A nil link removes it.
+func (t *target) takeLinkState(topic image.Heading, link *image.TopicLink, ends []int64) error {
+	change := command.LinkChange{ID: topic.ID, Link: link.Recovered()}
+	if topic.Link != nil {
+		change.Revision = topic.Link.Revision
+	} else if change.Link == nil {
 		return nil
 	}
-	restored, _ := b.Meta.Image().Heading(topic.Name) // it has a new id if it was not tiered
-	change := command.LinkChange{ID: restored.ID, Link: link}
-	for i := range link.Cuts {
-		cut, end := &link.Cuts[i], int64(0)
-		if topic.Tiered && i < len(topic.Partitions) {
-			end = topic.Partitions[i].End
-		}
-		if end < cut.Offset { // new records follow the restored end, where other transactions may be open
-			cut.Offset, cut.Commit = end, nil
+	for i := 0; change.Link != nil && i < len(change.Link.Cuts); i++ {
+		cut := &change.Link.Cuts[i]
+		if i < len(ends) && ends[i] < cut.Offset { // new records follow that end, where other transactions may be open
+			cut.Offset, cut.Commit = ends[i], nil
 		}
 		change.Epochs = append(change.Epochs, cut.Epoch)
 	}
-	_, err := b.Meta.Propose(ctx, command.ChangeLink{Topics: []command.LinkChange{change}})
-	return err
+	return t.apply(command.ChangeLink{Topics: []command.LinkChange{change}})
 }

@@ -1,16 +1,20 @@
 package restore
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
@@ -47,14 +51,29 @@ type RecoverReport struct {
 	Found []FoundHistory `json:"found"`
 	// Moved are the partitions that were on lost nodes only.
 	Moved []MovedPartition `json:"moved"`
-	// Behind are the partitions whose replicas in sync were all on lost nodes.
+	// Behind are the partitions that have surviving replicas, none of which is known to have been in sync.
 	Behind []BehindPartition `json:"behind"`
 	// Logs are the metadata logs of the other nodes that are not lost.
 	Logs []MetadataLog `json:"logs"`
 	// Longest is the node with the longest log among this one and the Logs that are known. If they are equal it is Node.
 	Longest int32 `json:"longest"`
-	// Warnings name the topics that the recovery deletes, or for which it enables tiered storage again.
+	// Warnings describe changes that the operator may not expect, and what the recovery cannot bring back.
 	Warnings []string `json:"warnings,omitempty"`
+	// CheckpointAt is the time of the checkpoint whose metadata replaces this node's; "" if none is newer.
+	CheckpointAt string `json:"checkpoint_at,omitempty"`
+	// Gaps are the partitions whose new records skip the offsets that lost records may have had.
+	Gaps []OffsetGap `json:"gaps,omitempty"`
+	// Groups get their committed offsets from the newest checkpoint, because only lost nodes had them.
+	Groups []string `json:"groups,omitempty"`
+	// Damaged are the checkpoints and segments that cannot be read, with the reason.
+	Damaged []string `json:"damaged_objects,omitempty"`
+}
+
+// OffsetGap is a partition whose next record gets an offset of at least Ceiling.
+type OffsetGap struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Ceiling   int64  `json:"ceiling"`
 }
 
 // BehindPartition is a partition that goes on with the longest log of some brokers, and with what the bucket has if it
@@ -93,8 +112,8 @@ type FoundHistory struct {
 }
 
 // Recover makes a stopped node the only voter of a cluster that has lost the majority of its voters for good. It must
-// be the node whose metadata log goes furthest of all that are left. What the cluster has copied to the bucket after
-// the end of that log is found there.
+// be the node whose metadata log goes furthest of all that are left. A checkpoint that is newer than that log
+// replaces its metadata, except for brokers and placement.
 func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, options RecoverOptions) (
 	report *RecoverReport, err error,
 ) {
@@ -136,16 +155,12 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return report, err
 	}
-	found, err := findHistory(ctx, parts, left, cfg, deps, options.Lost)
-	if err == nil {
-		err = report.takeTopics(left, options.Lost, found)
+	c := &recovery{left: left, survived: left.Image(), lost: options.Lost, report: report, now: files.Now()}
+	if err = c.readBucket(ctx, parts, cfg, deps); err == nil {
+		err = c.take(knownLevel(files.Features))
 	}
 	if err == nil {
-		err = report.lose(left, options.Lost, found.Added)
-	}
-	if err == nil {
-		err = errors.Join(recoverErasures(left, found), left.PauseLinks(found.Links, found.LinkStates),
-			left.RaiseProducerIDs(found.NextProducerID), left.SetBrokerConfigs(found.BrokerConfigs))
+		left.Note, err = report.withInterrupted(left.Note)
 	}
 	if err != nil || !options.Execute {
 		return report, err
@@ -157,34 +172,32 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	return report, nil
 }
 
-// lose takes out what is lost for good, and adds topics of which only lost nodes knew.
-func (r *RecoverReport) lose(left *metastore.Recovery, lost []kafka.BrokerID, added []plan.Topic) error {
-	for _, partition := range left.Behind(lost) {
-		behind := BehindPartition{Topic: partition.Topic, Partition: partition.Partition, Tiered: partition.Tiered}
-		for _, id := range partition.Brokers {
-			behind.Brokers = append(behind.Brokers, int32(id))
+// withInterrupted adds what an interrupted recovery has noted, and returns the new note. That one may have changed the
+// metadata already, so that its losses are not found again.
+func (r *RecoverReport) withInterrupted(note []byte) ([]byte, error) {
+	if len(note) > 0 {
+		var earlier RecoverReport
+		if err := json.Unmarshal(note, &earlier); err != nil {
+			return nil, fmt.Errorf("read the report of the interrupted recovery: %w", err)
 		}
-		r.Behind = append(r.Behind, behind)
+		r.Found, r.Moved = union(r.Found, earlier.Found), union(r.Moved, earlier.Moved)
+		r.Behind, r.Gaps = union(r.Behind, earlier.Behind), union(r.Gaps, earlier.Gaps)
+		r.Groups, r.Warnings = union(r.Groups, earlier.Groups), union(r.Warnings, earlier.Warnings)
+		r.Damaged, r.CheckpointAt = union(r.Damaged, earlier.Damaged), cmp.Or(r.CheckpointAt, earlier.CheckpointAt)
 	}
-	var restored []metastore.MovedPartition
-	for i := range added {
-		placed, err := left.AddTopic(foundTopic(&added[i]), lost)
-		if err != nil {
-			return err
-		}
-		restored = append(restored, placed...)
-	}
-	moved, err := left.Lose(lost)
-	r.addMoved(append(moved, restored...))
-	return err
+	return json.Marshal(r)
 }
 
-func (r *RecoverReport) addMoved(moved []metastore.MovedPartition) {
-	for _, partition := range moved {
-		r.Moved = append(r.Moved, MovedPartition{
-			Topic: partition.Topic, Partition: partition.Partition, Broker: int32(partition.Broker), Tiered: partition.Tiered,
-		})
+func union[T any](all, more []T) []T {
+	listed := map[string]bool{}
+	for _, one := range all {
+		listed[fmt.Sprint(one)] = true
 	}
+	return append(all, slices.DeleteFunc(more, func(one T) bool { return listed[fmt.Sprint(one)] })...)
+}
+
+func (r *RecoverReport) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
 // judgeVoters refuses where the cluster can go on by itself.
@@ -254,105 +267,77 @@ func controllerAddress(cfg config.Config) (string, error) {
 	return listener.Advertised.String(), nil
 }
 
-// findHistory reads what the bucket has, and raises the feature level to match it.
-func findHistory(
-	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
-	lost []kafka.BrokerID,
-) (*plan.Continued, error) {
-	if !cfg.Tier.Enabled {
-		inheritCheckpoints(ctx, parts, left, cfg, deps)
-		return &plan.Continued{}, nil
-	}
+// recovery is a quorum recovery under way.
+type recovery struct {
+	target
+	left     *metastore.Recovery
+	survived *image.Image // before the first change
+	lost     []kafka.BrokerID
+	found    *plan.Continued
+	report   *RecoverReport
+	now      time.Time
+	logs     map[kafka.TopicID][]logState // by partition; set by loseBrokers
+}
+
+// readBucket finds what the lost nodes have written. A cluster without tiered storage still writes checkpoints, but
+// does not need its store.
+func (c *recovery) readBucket(
+	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,
+) error {
+	var missed command.BucketRecord
 	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		missed, err = owner.Inherit(ctx, bucket, c.left)
 	}
-	missed, err := owner.Inherit(ctx, bucket, left)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		c.found, err = plan.Continue(ctx, bucket, c.left, c.lost)
 	}
-	found, err := plan.Continue(ctx, bucket, left, lost)
-	if err != nil {
-		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
-	}
-	if err := left.Inherit(missed); err != nil { // afterwards, because a change moves the index that Continue compares
-		return nil, err
-	}
-	return found, recoverLevel(left, found, knownLevel(node.BaseOptions(cfg, deps).Features))
-}
-
-// takeTopics updates the known and the deleted topics from the bucket.
-func (r *RecoverReport) takeTopics(left *metastore.Recovery, lost []kafka.BrokerID, found *plan.Continued) error {
-	topics := found.Known
-	r.Warnings = found.Warnings
-	for i := range topics {
-		topic := foundTopic(&topics[i])
-		placed, err := left.UpdateTopic(topic, lost)
-		if err == nil {
-			err = left.RaiseEpochs(topic)
-		}
-		if err != nil {
-			return err
-		}
-		r.addMoved(placed)
-		for j := range topics[i].Partitions {
-			if err := r.takeHistory(left, &topics[i], int32(j)); err != nil {
-				return fmt.Errorf("partition %d of topic %s: %w", j, topics[i].Name, err)
-			}
-		}
-	}
-	return recoverDeleted(left, found, lost)
-}
-
-// recoverLevel comes before all that is taken from the bucket. At a lower level, hidden records would be visible again.
-func recoverLevel(left *metastore.Recovery, found *plan.Continued, known int16) error {
-	switch level := levelOf(found.FeatureLevel, slices.Concat(found.Known, found.Added)); {
-	case level <= left.Image().FeatureLevel(command.Feature):
-		return nil
-	case level > known:
-		return fmt.Errorf("the cluster has reached feature level %d, but this release offers only level %d: recover it "+
-			"with a newer release", level, known)
-	default:
-		return left.RaiseLevel(level)
-	}
-}
-
-func (r *RecoverReport) takeHistory(left *metastore.Recovery, topic *plan.Topic, partition int32) error {
-	found, tp := &topic.Partitions[partition], kafka.TopicIDPartition{ID: topic.ID, Partition: partition}
-	if !found.Tiered {
-		return nil
-	}
-	tier, items, err := left.Items(tp)
-	if err != nil {
+	switch {
+	case err == nil:
+		return c.left.Inherit(missed)
+	case cfg.Tier.Enabled:
 		return err
 	}
-	before := int64(-1)
-	if tier != nil {
-		sameStart := tier.Start == found.Start && tier.Undo.Shifted(-left.Image().ElapsedMs) == found.LocalUndo
-		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
-			return nil
+	inheritCheckpoints(ctx, parts, c.left, cfg, deps)
+	c.found = plan.Unchanged(c.survived)
+	c.report.warn("The checkpoints cannot be read, so the recovery keeps this node's metadata: %v.", err)
+	return nil
+}
+
+// take runs the rows of the table. known is the highest feature level that this release offers.
+func (c *recovery) take(known int16) error {
+	c.target = target{
+		from: &c.found.Plan, level: levelOf(c.found.Checkpoint.FeatureLevel, c.found.Topics), replaces: true,
+		brokers: c.left.PlacementBrokers(c.lost), image: c.left.Image, propose: c.propose,
+	}
+	if c.level > max(known, c.survived.FeatureLevel(command.Feature)) {
+		return fmt.Errorf("the cluster has reached feature level %d, but this release offers only level %d: recover it "+
+			"with a newer release", c.level, known)
+	}
+	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
+	if c.found.Newer {
+		c.report.CheckpointAt = timeText(c.found.Checkpoint.WrittenAt)
+	}
+	for _, row := range kinds() {
+		var err error
+		switch {
+		case !c.found.Newer && !row.always:
+		case row.shared != nil:
+			err = row.shared(&c.target)
+		case row.recover != nil:
+			err = row.recover(c)
+		}
+		if err != nil {
+			return fmt.Errorf("recover the %s: %w", row.name, err)
 		}
 	}
-	r.Found = append(r.Found, FoundHistory{Topic: topic.Name, Partition: partition, Before: before, End: found.End})
-	history := restoredHistory(found)
-	history.Undo = command.Undo(found.LocalUndo)
-	return left.SetHistory(tp, history, found.EndEpoch)
+	return nil
 }
 
-func foundTopic(found *plan.Topic) command.RestoredTopic {
-	topic := command.RestoredTopic{
-		ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
-		ReplicationFactor: wantedReplicas(found),
+// propose applies a command. Unlike StartErasure, it replaces an erasure that exists.
+func (c *recovery) propose(cmd command.Command) error {
+	if start, erases := cmd.(command.StartErasure); erases {
+		return c.left.SetErasure(start.Erasure)
 	}
-	for i := range found.Partitions {
-		topic.Partitions = append(topic.Partitions, restoredHistory(&found.Partitions[i]))
-	}
-	return topic
-}
-
-func restoredHistory(found *plan.Partition) command.RestoredPartition {
-	return command.RestoredPartition{
-		LeaderEpoch: found.LeaderEpoch, Tiered: found.Tiered, Start: found.Start, End: found.End, Version: found.Version,
-		Bytes: found.Bytes, Segments: found.Segments, Items: found.Items, Undo: command.Undo(found.Undo),
-	}
+	return c.left.Apply(cmd)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -15,29 +16,86 @@ import (
 // restoreSettings restores what belongs to no topic. Another cluster gets only producer ids, and the settings of
 // share groups whose state comes back.
 func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
-	commands := []command.Command{command.SetNextProducerID{AtLeast: r.plan.NextProducerID}}
+	t := restoreTarget(ctx, b, r.plan)
 	if !r.existing {
-		if level, known := r.levels(); min(level, known) > 0 { // first: it says what can be stored of all else
-			commands = append(commands, command.SetFeatureLevel{Name: command.Feature, Level: min(level, known)})
-		}
-		commands = append(commands, alterations(command.ResourceBroker, "", r.plan.Checkpoint.BrokerConfigs)...)
-		commands = append(commands, accessCommands(&r.plan.Access)...)
-		singles := r.plan.Checkpoint.SingleBrokerConfigs
-		for _, broker := range slices.Sorted(maps.Keys(singles)) {
-			commands = append(commands, alterations(command.ResourceBroker, broker, singles[broker])...)
-		}
-		for _, group := range r.plan.Groups {
-			commands = append(commands, alterations(command.ResourceGroup, group.Name, group.Configs)...)
-		}
-	} else {
-		commands = append(commands, shareSettings(b.Meta.Image(), r.plan.Groups)...)
+		t.level = min(r.levels())
+		return t.restore(settingsStep)
 	}
-	for _, cmd := range commands {
-		if _, err := b.Meta.Propose(ctx, cmd); err != nil {
-			return fmt.Errorf("restore the settings: %w", err)
-		}
+	err := takeProducerIDs(t)
+	if err == nil {
+		err = t.apply(shareSettings(t.image(), r.plan.Groups)...)
+	}
+	if err != nil {
+		return fmt.Errorf("restore the settings: %w", err)
 	}
 	return nil
+}
+
+func takeLevel(t *target) error {
+	if t.level <= t.image().FeatureLevel(command.Feature) {
+		return nil
+	}
+	return t.apply(command.SetFeatureLevel{Name: command.Feature, Level: t.level})
+}
+
+func takeProducerIDs(t *target) error {
+	return t.apply(command.SetNextProducerID{AtLeast: t.from.NextProducerID})
+}
+
+func takeBrokerSettings(t *target) error {
+	wanted, outdated := map[string]map[string]string{"": t.from.Checkpoint.BrokerConfigs}, t.outdated()
+	for name, configs := range t.from.Checkpoint.SingleBrokerConfigs {
+		if !strings.HasPrefix(name, "-") { // under a negative id, a node publishes its static settings
+			wanted[name] = configs
+		}
+	}
+	var commands []command.Command
+	for _, name := range namesOf(wanted, outdated.BrokerConfigNames()) {
+		before, after := outdated.BrokerConfig(name), wanted[name]
+		if t.replaces {
+			after = withThrottles(after, before)
+		}
+		commands = append(commands, alterations(command.ResourceBroker, name, before, after)...)
+	}
+	return t.apply(commands...)
+}
+
+func takeGroupSettings(t *target) error {
+	wanted, outdated := map[string]map[string]string{}, t.outdated()
+	for _, group := range t.from.Groups {
+		wanted[group.Name] = group.Configs
+	}
+	var commands []command.Command
+	for _, name := range namesOf(wanted, outdated.GroupConfigNames()) {
+		before := outdated.GroupConfig(name)
+		commands = append(commands, alterations(command.ResourceGroup, name, before, wanted[name])...)
+	}
+	return t.apply(commands...)
+}
+
+// namesOf returns the keys of a map and some more, sorted and without duplicates.
+func namesOf[V any](values map[string]V, more []string) []string {
+	names := slices.AppendSeq(more, maps.Keys(values))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// withThrottles returns settings with the survivor's throttles: they belong to its placement and reassignments.
+func withThrottles(configs, survived map[string]string) map[string]string {
+	all := map[string]string{}
+	for _, name := range namesOf(configs, slices.Collect(maps.Keys(survived))) {
+		from := configs
+		if strings.Contains(name, ".replication.throttled.") || name == "firn.reassign.note" {
+			from = survived
+		}
+		if value, set := from[name]; set {
+			all[name] = value
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all
 }
 
 // shareSettings adds the settings of restored share groups that a cluster has not set itself. Without them, a group
@@ -51,19 +109,24 @@ func shareSettings(target *image.Image, groups []checkpoint.Group) (commands []c
 		for name := range target.GroupConfig(group.Name) {
 			delete(missing, name)
 		}
-		commands = append(commands, alterations(command.ResourceGroup, group.Name, missing)...)
+		commands = append(commands, alterations(command.ResourceGroup, group.Name, nil, missing)...)
 	}
 	return commands
 }
 
-func alterations(resource command.ResourceType, name string, configs map[string]string) []command.Command {
-	if len(configs) == 0 {
-		return nil
-	}
+// alterations returns the command that changes the settings of a resource, or none if they are the same.
+func alterations(resource command.ResourceType, name string, before, after map[string]string) []command.Command {
 	cmd := command.AlterConfigs{Resource: resource, Name: name}
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		value := configs[key]
-		cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: key, Value: &value})
+	for _, key := range namesOf(after, slices.Collect(maps.Keys(before))) {
+		old, was := before[key]
+		if value, set := after[key]; !set {
+			cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: key})
+		} else if !was || value != old {
+			cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: key, Value: &value})
+		}
+	}
+	if len(cmd.Ops) == 0 {
+		return nil
 	}
 	return []command.Command{cmd}
 }

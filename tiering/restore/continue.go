@@ -3,158 +3,240 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Continued is what Continue has found.
+// Continued is what a cluster continues with after a quorum recovery.
 type Continued struct {
-	Known []Topic
-	Added []Topic // of which only the checkpoint knows, or which the metadata has as deleted
-	// Deleted are the deleted topics of which the checkpoint knows more than the metadata, and Dropped those that it no
-	// longer has.
-	Deleted []DeletedTopic
-	Dropped []kafka.TopicID
-	// The fields below are those of a checkpoint that is newer than the metadata.
-	FeatureLevel   int16
-	Erasures       []*image.Erasure
-	Links          []*image.Link
-	LinkStates     map[kafka.TopicID]*image.TopicLink // nil for a topic without a link
-	NextProducerID int64
-	BrokerConfigs  map[string]map[string]string // by broker id, and "" for the cluster; nil without such a checkpoint
-	// Warnings describe the changes that the operator may not expect.
+	// Plan has all of a newer checkpoint, except for the deleted topics that the survivor has in the same state.
+	// Without such a checkpoint it has the survivor's topics and links. Groups and watermarks are those of the newest
+	// checkpoint in both cases. It has no margins, and its committed offsets are not moved back.
+	Plan
+	Newer bool // the checkpoint is newer than the survivor
+	// Outdated says that the lost nodes are known to have continued without the survivor.
+	Outdated bool
+	Dropped  []kafka.TopicID // deleted topics that a newer checkpoint no longer has
+	// Warnings describe what the operator may not expect.
 	Warnings []string
+
+	skipped bool // the newest checkpoint cannot be read
 }
 
-// Survivor is the metadata that is left.
-type Survivor interface {
-	manifest.Source
-	// DeleteTopic deletes a topic, but not its objects.
-	DeleteTopic(id kafka.TopicID, undoable bool) error
+// Unchanged is what a cluster continues with if it has no bucket.
+func Unchanged(survivor *image.Image) *Continued {
+	c := &Continued{Plan: Plan{Links: survivor.Links(), TopicLinks: map[kafka.TopicID]*image.TopicLink{}}}
+	for topic := range survivor.Headings() {
+		c.TopicLinks[topic.ID] = topic.Link
+	}
+	return c
 }
 
-// Continue finds out what a cluster has in the bucket when it has lost the end of its metadata log: the metadata that
-// is left may list less than there is, or what has been replaced since. Where a checkpoint is newer, that counts.
-// A topic without tiered partitions is listed only if both the metadata and a newer checkpoint have it.
-func Continue(ctx context.Context, bucket objectstore.Bucket, left Survivor, lost []kafka.BrokerID) (
+// Continue takes the newest checkpoint or the survivor's metadata, whichever is newer, and adds the later uploads.
+func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.Source, lost []kafka.BrokerID) (
 	*Continued, error,
 ) {
-	img := left.Image()
-	read, err := checkpoint.Read(ctx, bucket, img.ClusterID)
-	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
-		return nil, err
-	}
-	var unknown []checkpoint.Topic
-	result, fenced := &Continued{}, fences(img, lost)
-	newer := map[kafka.TopicID]*checkpoint.Topic{}
-	if err == nil && read.Root.Index > img.Index {
-		result.Erasures, result.NextProducerID = read.Erasures, read.Root.NextProducerID
-		result.Links, result.LinkStates = read.Links.Links, linkStates(read)
-		result.FeatureLevel, result.BrokerConfigs = read.Root.FeatureLevel, newerBrokerConfigs(img, &read.Root)
-		if err := result.applyDeletions(left, read); err != nil {
-			return nil, err
-		}
-		img = left.Image()
-		for i := range read.Deleted {
-			newer[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
-		}
-		for i := range read.Topics {
-			newer[read.Topics[i].ID] = &read.Topics[i]
-			if _, found := img.TopicByID(read.Topics[i].ID); !found && read.Topics[i].Tiered() {
-				unknown = append(unknown, read.Topics[i])
-			}
-		}
-		for deleted := range img.DeletedTopics() {
-			if newer[deleted.Topic.ID] == nil && !deleted.Topic.Attached() {
-				result.Dropped = append(result.Dropped, deleted.Topic.ID)
-			}
-		}
-		if result.Deleted, err = deletedSince(ctx, bucket, img, read, fenced); err != nil {
-			return nil, err
-		}
-	}
-	listed, err := describeKnown(left, newer)
+	img := survivor.Image()
+	c := Unchanged(img)
+	read, err := c.readCheckpoint(ctx, bucket, img)
 	if err != nil {
 		return nil, err
 	}
-	result.Known, err = continued(ctx, bucket, img.ClusterID, left, listed, fenced)
-	if err == nil && len(unknown) > 0 {
-		result.Added, err = continued(ctx, bucket, img.ClusterID, read, unknown, nil)
+	p := &planner{bucket: bucket, cluster: img.ClusterID, plan: &c.Plan, fences: fences(img, lost)}
+	source, topics := manifest.Source(read), read.Topics
+	if c.Newer {
+		c.takeWhole(read, img)
+		c.Deleted, err = deletedSince(ctx, bucket, img, read, p.fences)
+	} else {
+		source = survivor
+		topics, err = describeAll(survivor)
 	}
-	result.keepTiered(result.Known)
-	result.keepTiered(result.Added)
-	return result, err
-}
-
-// describeKnown returns the topics of the metadata about which the bucket may know more.
-func describeKnown(left manifest.Source, newer map[kafka.TopicID]*checkpoint.Topic) ([]checkpoint.Topic, error) {
-	var listed []checkpoint.Topic
-	for topic := range left.Image().Topics() {
-		described, err := describe(left, topic)
-		if err != nil {
-			return nil, err
-		}
-		since := newer[topic.ID]
-		if since != nil {
-			takeNewer(&described, since)
-		}
-		if (described.Tiered() || since != nil) && !topic.Attached() {
-			listed = append(listed, described)
-		}
+	if err != nil {
+		return nil, err
 	}
-	return listed, nil
-}
-
-// takeNewer takes the settings, leader epochs, added partitions and tiered partitions of a newer description. They
-// belong together: outdated settings could remove the records that the newer ones kept.
-func takeNewer(topic, newer *checkpoint.Topic) {
-	topic.Configs = newerConfigs(topic.Configs, newer.Configs)
-	for i := range newer.Partitions {
-		if i >= len(topic.Partitions) {
-			topic.Partitions = append(topic.Partitions, newer.Partitions[i])
-		} else if newer.Partitions[i].Tiered {
-			topic.Partitions[i] = newer.Partitions[i]
-		} else {
-			topic.Partitions[i].LeaderEpoch = max(topic.Partitions[i].LeaderEpoch, newer.Partitions[i].LeaderEpoch)
-		}
-	}
-}
-
-func continued(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, source manifest.Source,
-	topics []checkpoint.Topic, fences map[kafka.TopicIDPartition]kafka.LeaderEpoch,
-) ([]Topic, error) {
-	p := &planner{bucket: bucket, cluster: cluster, plan: &Plan{}, fences: fences}
 	p.manifests = manifest.New(manifest.Options{
-		Source: source, Bucket: bucket, ClusterID: cluster, CacheBytes: cacheBytes,
+		Source: source, Bucket: bucket, ClusterID: img.ClusterID, CacheBytes: cacheBytes,
 	})
-	err := p.addTopics(ctx, topics)
-	return p.plan.Topics, err
+	if err := p.addTopics(ctx, topics); err != nil {
+		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
+	}
+	for i := range c.Topics {
+		c.review(&c.Topics[i], &topics[i])
+	}
+	c.addLimits(read, img)
+	c.Groups = withTopicIDs(read)
+	return c, nil
 }
 
-// describe gives a topic as a checkpoint would.
-func describe(left manifest.Source, topic *image.Topic) (checkpoint.Topic, error) {
-	described := checkpoint.Topic{
-		ID: topic.ID, Name: topic.Name, Configs: topic.Configs, Origins: topic.Origins,
-		Partitions: make([]checkpoint.Partition, len(topic.Partitions)), ReplicationFactor: int16(topic.WantedReplicas()),
+// readCheckpoint returns the newest checkpoint that can be read, or an empty one.
+func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image) (
+	*checkpoint.Checkpoint, error,
+) {
+	read, err := checkpoint.Read(ctx, bucket, survivor.ClusterID)
+	if errors.Is(err, checkpoint.ErrNone) {
+		read = &checkpoint.Checkpoint{Damaged: []string{err.Error()}}
+	} else if err != nil {
+		return nil, err
 	}
-	for i := range topic.Partitions {
-		to := &described.Partitions[i]
-		to.LeaderEpoch = topic.Partitions[i].Epoch
-		tier, items, err := left.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
-		if err != nil {
-			return described, err
+	c.Newer = read.Root.Index > survivor.Index
+	if c.Outdated = c.Newer; len(read.Damaged) == 0 {
+		return read, nil
+	}
+	ids, err := checkpoint.ListIDs(ctx, bucket, survivor.ClusterID)
+	if len(ids) > 0 {
+		c.Damaged, c.skipped = read.Damaged, true
+		c.Outdated = slices.ContainsFunc(ids, func(id command.CheckpointID) bool { return id.Index > survivor.Index })
+	}
+	return read, err
+}
+
+func (c *Continued) takeWhole(read *checkpoint.Checkpoint, survivor *image.Image) {
+	c.Checkpoint, c.NextProducerID = read.Root, read.Root.NextProducerID
+	c.Access, c.Erasures = read.Access, read.Erasures
+	c.Attachments, c.Links, c.TopicLinks = read.Attachments, read.Links.Links, read.Links.ByTopic()
+	listed := partitionsByID(read)
+	for deleted := range survivor.DeletedTopics() {
+		if listed[deleted.Topic.ID] == nil && !deleted.Topic.Attached() {
+			c.Dropped = append(c.Dropped, deleted.Topic.ID)
 		}
-		if tier == nil {
+	}
+}
+
+// partitionsByID returns the partitions of the topics of a checkpoint, including the deleted ones.
+func partitionsByID(read *checkpoint.Checkpoint) map[kafka.TopicID][]checkpoint.Partition {
+	all := map[kafka.TopicID][]checkpoint.Partition{}
+	for i := range read.Topics {
+		all[read.Topics[i].ID] = read.Topics[i].Partitions
+	}
+	for i := range read.Deleted {
+		all[read.Deleted[i].Topic.ID] = read.Deleted[i].Topic.Partitions
+	}
+	return all
+}
+
+// review cancels an unfinished disabling of tiered storage, and notes what the uploads add to the metadata of a topic.
+func (c *Continued) review(topic *Topic, metadata *checkpoint.Topic) {
+	if topic.cancelDisabling(); topic.TieredAgain {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("Tiered storage was being disabled for topic %s. The recovery "+
+			"enables it again, because the bucket may have the only copy.", topic.Name))
+	}
+	unknownEpoch := false
+	for i := range topic.Partitions {
+		c.Damaged = append(c.Damaged, topic.Partitions[i].Damaged...)
+		unknownEpoch = unknownEpoch || topic.Partitions[i].LeaderEpoch > metadata.Partitions[i].LeaderEpoch
+	}
+	if c.Outdated = c.Outdated || unknownEpoch; unknownEpoch && c.Linked(topic.ID) {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("The linked topic %s has uploads of an unknown leader epoch. "+
+			"If the lost nodes had deleted it, it may have abort markers that its source lacks: resume it with "+
+			"--copy-anew.", topic.Name))
+	}
+}
+
+// Linked reports whether a link will copy the records that a topic has lost, with their offsets.
+func (c *Continued) Linked(topic kafka.TopicID) bool { return (&planner{plan: &c.Plan}).linked(topic) }
+
+// addLimits gives each partition the checkpoint's watermark, and the higher of the two pending ceilings.
+func (c *Continued) addLimits(read *checkpoint.Checkpoint, survivor *image.Image) {
+	listed := partitionsByID(read)
+	add := func(topic *Topic) {
+		for i := range topic.Partitions {
+			p, tp := &topic.Partitions[i], kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			if from := listed[topic.ID]; i < len(from) {
+				p.Watermark, p.PendingCeiling = from[i].Watermark, from[i].Ceiling
+			}
+			if c.skipped { // the watermark may be hours old
+				p.Watermark.Margin = checkpoint.MaxMargin
+			}
+			known, found := survivor.PartitionByID(tp)
+			if !found {
+				known, found = survivor.DeletedPartition(tp)
+			}
+			if found && known.Tier != nil {
+				p.PendingCeiling = max(p.PendingCeiling, known.Tier.Ceiling)
+			}
+		}
+	}
+	for i := range c.Topics {
+		add(&c.Topics[i])
+	}
+	for i := range c.Deleted {
+		add(&c.Deleted[i].Topic)
+	}
+}
+
+// withTopicIDs returns the groups of a checkpoint. An offset without a topic id gets that of the topic that had its
+// name then: the survivor may have a later one.
+func withTopicIDs(read *checkpoint.Checkpoint) []checkpoint.Group {
+	ids := (&planner{plan: &Plan{Attachments: read.Attachments}}).attachedByName()
+	for i := range read.Topics {
+		ids[read.Topics[i].Name] = read.Topics[i].ID
+	}
+	for _, group := range read.Groups {
+		for i, offset := range group.Offsets {
+			if offset.TopicID.IsZero() {
+				group.Offsets[i].TopicID = ids[offset.Topic]
+			}
+		}
+	}
+	return read.Groups
+}
+
+// fences returns the leader epochs of the partitions that have a surviving replica with all records that were committed
+// before them. An uncommitted upload of an earlier epoch adds nothing to that replica, and after an unclean election it
+// contradicts it.
+func fences(img *image.Image, lost []kafka.BrokerID) map[kafka.TopicIDPartition]kafka.LeaderEpoch {
+	epochs := map[kafka.TopicIDPartition]kafka.LeaderEpoch{}
+	survives := func(id kafka.BrokerID) bool { return !slices.Contains(lost, id) }
+	add := func(topic *image.Topic, i int) {
+		if p := topic.Partitions[i]; slices.ContainsFunc(p.ISR, survives) || slices.ContainsFunc(p.Eligible, survives) {
+			epochs[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] = p.Epoch
+		}
+	}
+	for topic := range img.Topics() {
+		for i := 0; i < len(topic.Partitions) && !topic.Attached(); i++ {
+			add(topic, i)
+		}
+	}
+	for deleted := range img.DeletedTopics() {
+		for i, upload := range deleted.Uploads {
+			if !upload.Done && !upload.Unsure {
+				add(deleted.Topic, i)
+			}
+		}
+	}
+	return epochs
+}
+
+// describeAll returns the survivor's topics as a checkpoint would have them.
+func describeAll(survivor manifest.Source) (topics []checkpoint.Topic, err error) {
+	for topic := range survivor.Image().Topics() {
+		if topic.Attached() || kafka.IsInternalTopic(topic.Name) {
 			continue
 		}
-		*to = checkpoint.Partition{
-			LeaderEpoch: to.LeaderEpoch, Tiered: true, Start: tier.Start, End: tier.End, Version: tier.Version,
-			Segments: tier.Segments, Bytes: tier.Bytes, Items: items, Undo: tier.Undo.Shifted(-left.Image().ElapsedMs),
+		partitions := make([]checkpoint.Partition, len(topic.Partitions))
+		for i, p := range topic.Partitions {
+			to := &partitions[i]
+			if to.LeaderEpoch = p.Epoch; p.Tier == nil {
+				continue
+			}
+			to.Tiered, to.Start, to.End, to.Version = true, p.Tier.Start, p.Tier.End, p.Tier.Version
+			to.Segments, to.Bytes = p.Tier.Segments, p.Tier.Bytes
+			to.Undo = p.Tier.Undo.Shifted(-survivor.Image().ElapsedMs)
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			if _, to.Items, err = survivor.Items(tp); err != nil {
+				return nil, err
+			}
 		}
+		topics = append(topics, checkpoint.Topic{
+			ID: topic.ID, Name: topic.Name, Configs: topic.Configs, Origins: topic.Origins, Partitions: partitions,
+		})
 	}
-	return described, nil
+	return topics, nil
 }

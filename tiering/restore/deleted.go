@@ -41,15 +41,14 @@ func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) e
 	return nil
 }
 
-// deletedSince plans those deleted topics of a newer checkpoint that the metadata lacks, or has in an earlier state.
+// deletedSince plans those deleted topics of a newer checkpoint that the metadata does not have in that state.
 func deletedSince(ctx context.Context, bucket objectstore.Bucket, img *image.Image, read *checkpoint.Checkpoint,
 	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch,
 ) ([]DeletedTopic, error) {
 	newer := &checkpoint.Checkpoint{Root: read.Root}
 	for _, deleted := range read.Deleted {
-		_, exists := img.TopicByID(deleted.Topic.ID)
 		known, found := img.Deleted(deleted.Topic.ID)
-		if !exists && (!found || known.DeletedAt != deleted.DeletedAt || uploadedSince(known, &deleted)) {
+		if !found || known.DeletedAt != deleted.DeletedAt || uploadedSince(known, &deleted) {
 			newer.Deleted = append(newer.Deleted, deleted)
 		}
 	}

@@ -35,7 +35,8 @@ func RecoverCommand() *cobra.Command {
 			"  4. Start this node, then restart the others. New nodes with the ids of the lost ones become voters.\n\n" +
 			"Never restart the lost nodes with their old disks: they would form a second cluster. Partitions that\n" +
 			"had replicas only on lost nodes continue from their remote segments. Those without tiered storage\n" +
-			"start empty.",
+			"start empty. If the object store has a checkpoint that is newer than this node's metadata log, topics,\n" +
+			"settings, ACLs and all other metadata come from it. The exit status is 3 if an object cannot be read.",
 		Example: "  firn cluster recover --config server.properties\n" +
 			"  firn cluster recover --config server.properties --lost 1,2 --dirs /mnt/node4,/mnt/node5\n" +
 			"  firn cluster recover --config server.properties --lost 1,2 --others 7:1042,6:2000 --execute",
@@ -68,6 +69,10 @@ func RecoverCommand() *cobra.Command {
 		}
 		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelWarn)
 		report, err := firn.Recover(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
+		if err == nil && len(report.Damaged) > 0 {
+			err = cli.Partial(fmt.Errorf("skipped %s in the bucket: see the report",
+				cli.Counted(len(report.Damaged), "unreadable object")))
+		}
 		return (*recoverResult)(report), err
 	})
 }
@@ -117,6 +122,7 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 	if err := r.writeBehind(w); err != nil {
 		return err
 	}
+	r.writeNotes(w)
 	_, err := fmt.Fprintf(w, "\n%s\n", r.advice())
 	return err
 }
@@ -136,10 +142,11 @@ func (r *recoverResult) writeLogs(w io.Writer) error {
 	return cli.Table(w, []string{"NODE", "SOURCE", "POSITION"}, rows)
 }
 
-// writeBehind says what else may be lost.
+// writeBehind lists the partitions whose surviving replicas may lack records.
 func (r *recoverResult) writeBehind(w io.Writer) error {
 	if len(r.Behind) > 0 {
-		fmt.Fprintf(w, "\nThese partitions may have lost acknowledged records, because no surviving replica was in sync:\n")
+		fmt.Fprintf(w, "\nThese partitions may have lost acknowledged records, because no surviving replica is known\n"+
+			"to have been in sync:\n")
 		var rows [][]string
 		for _, behind := range r.Behind {
 			with := "local log"
@@ -153,17 +160,38 @@ func (r *recoverResult) writeBehind(w io.Writer) error {
 			return err
 		}
 	}
-	if len(r.Warnings) > 0 {
-		fmt.Fprintf(w, "\n%s\n", strings.Join(r.Warnings, "\n"))
+	return nil
+}
+
+// writeNotes says where the metadata comes from, and what may be missing in it.
+func (r *recoverResult) writeNotes(w io.Writer) {
+	notes, since := slices.Clone(r.Warnings), r.Position
+	if r.CheckpointAt != "" {
+		since = r.CheckpointAt
+		notes = slices.Insert(notes, 0, "This node is outdated. Topics, settings, ACLs and all other metadata "+
+			"come from the checkpoint of "+since+".")
+	}
+	if len(r.Groups) > 0 {
+		notes = append(notes, "The committed offsets of these groups come from the last checkpoint, so they may "+
+			"process records again: "+strings.Join(r.Groups, ", ")+".")
+	}
+	if len(r.Gaps) > 0 {
+		notes = append(notes, "New records in "+cli.Counted(len(r.Gaps), "tiered partition")+" skip the offsets that "+
+			"lost records may have had; `-f json` lists the partitions.")
+	}
+	for _, damaged := range r.Damaged {
+		notes = append(notes, "Unreadable, and skipped: "+damaged)
+	}
+	if len(notes) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
 	}
 	if r.Refused == "" {
 		fmt.Fprintf(w, "\n"+
 			"Anything that the lost nodes did after %s may be lost: changes to topics, settings and ACLs, and\n"+
 			"records that they acknowledged without the surviving nodes, unless these are in the object store.\n"+
 			"After the start, check `firn undo list` and legal holds: an undo or a hold may have to be repeated.\n",
-			r.Position)
+			since)
 	}
-	return nil
 }
 
 // advice says what to do next.

@@ -2,11 +2,13 @@ package node
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/node/restore"
 )
 
 func TestRecoverSaysWhatToDoNext(t *testing.T) {
@@ -39,6 +41,9 @@ After the start, check ` + "`firn undo list`" + ` and legal holds: an undo or a 
 		{Topic: "events", Partition: 1, Broker: 3, Tiered: true}, {Topic: "local", Partition: 12, Broker: 4},
 	}
 	executed.Behind = []firn.BehindPartition{{Topic: "events", Partition: 2, Brokers: []int32{3, 4}, Tiered: true}}
+	outdated := standing
+	outdated.Executed, outdated.CheckpointAt, outdated.Groups = true, "2026-01-31T10:00:00Z", []string{"a", "b"}
+	outdated.Gaps, outdated.Damaged = make([]restore.OffsetGap, 2), []string{"x is corrupt"}
 	for _, test := range []struct {
 		report firn.RecoverReport
 		want   string
@@ -60,6 +65,14 @@ If they are permanently lost, list them with --lost. A node whose log is unknown
 stop it and add its directory to --dirs, or run the command there and add its position to --others.
 Then run the command again with --execute.
 `},
+		{outdated, voters + `
+This node is outdated. Topics, settings, ACLs and all other metadata come from the checkpoint of 2026-01-31T10:00:00Z.
+The committed offsets of these groups come from the last checkpoint, so they may process records again: a, b.
+New records in 2 tiered partitions skip the offsets that lost records may have had; ` + "`-f json`" + ` lists the partitions.
+Unreadable, and skipped: x is corrupt
+` + strings.Replace(unknown, "7:1042", outdated.CheckpointAt, 1) + `
+Node 3 is the only voter. Start it, then the other surviving nodes, then new ones.
+`},
 		{refused, voters + `
 Do not recover this node: another node's log ends at 8:1.
 `},
@@ -73,7 +86,8 @@ TOPIC   PARTITION  BROKER  RECOVERED FROM
 events  1          3       remote segments
 local   12         4       nothing
 
-These partitions may have lost acknowledged records, because no surviving replica was in sync:
+These partitions may have lost acknowledged records, because no surviving replica is known
+to have been in sync:
 TOPIC   PARTITION  BROKERS  RECOVERED FROM
 events  2          3,4      local log or remote segments
 ` + unknown + `

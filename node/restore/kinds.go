@@ -1,0 +1,129 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/base"
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// kind is a kind of metadata, and how a restore and a quorum recovery take it from a checkpoint.
+type kind struct {
+	name   string
+	fields []string // of checkpoint.Checkpoint
+	// shared serves both, and a restore runs it in step. It can be repeated.
+	shared func(*target) error
+	step   step
+	// recover is set instead where a recovery keeps what a restore builds anew: topic ids, logs and group offsets.
+	recover func(*recovery) error
+	// always has a recovery run the row even if no checkpoint is newer than the survivor.
+	always bool
+	// unused says why a recovery takes nothing.
+	unused string
+}
+
+// step is a part of a restore.
+type step uint8
+
+const (
+	settingsStep step = iota + 1
+	attachmentsStep
+	linksStep
+	erasuresStep
+)
+
+// kinds returns the table, in the order of a recovery. Every field of a checkpoint needs a row.
+func kinds() []kind {
+	type fields = []string
+	return []kind{
+		{
+			name: "identity", fields: fields{"Root.ClusterID", "Root.Index", "Root.ID", "Root.WrittenAt", "Damaged"},
+			unused: "they describe the checkpoint itself",
+		},
+		{name: "static settings", fields: fields{"Root.StaticConfigs"}, unused: "the survivors keep their files"},
+		// The level decides what can be stored of all that follows.
+		{
+			name: "feature level", fields: fields{"Root.FeatureLevel"},
+			shared: takeLevel, step: settingsStep, always: true,
+		},
+		{name: "producer ids", fields: fields{"Root.NextProducerID"}, shared: takeProducerIDs, step: settingsStep},
+		{
+			name: "broker settings", fields: fields{"Root.BrokerConfigs", "Root.SingleBrokerConfigs"},
+			shared: takeBrokerSettings, step: settingsStep,
+		},
+		{name: "group settings", fields: fields{"Groups.Configs"}, shared: takeGroupSettings, step: settingsStep},
+		{name: "ACLs", fields: fields{"Access.ACLs"}, shared: takeACLs, step: settingsStep},
+		{name: "users", fields: fields{"Access.Credentials"}, shared: takeUsers, step: settingsStep},
+		{name: "quotas", fields: fields{"Access.Quotas"}, shared: takeQuotas, step: settingsStep},
+		{name: "detached clusters", fields: fields{"Attachments"}, recover: (*recovery).detachOutdated},
+		{name: "deletions", fields: fields{"Topics"}, recover: (*recovery).deleteOutdated},
+		// Holds and schema ids are topic settings. Hidden records and their undos are part of the tier states.
+		{name: "topics", fields: fields{"Topics"}, recover: (*recovery).takeTopics, always: true},
+		{name: "deleted topics", fields: fields{"Deleted"}, recover: (*recovery).takeDeleted},
+		{name: "attachments", fields: fields{"Attachments"}, shared: takeAttachments, step: attachmentsStep},
+		{name: "placement", recover: (*recovery).loseBrokers, always: true}, // which only the survivor has
+		{name: "ceilings", fields: fields{"Topics"}, recover: (*recovery).setCeilings, always: true},
+		{name: "links", fields: fields{"Links.Links"}, shared: takeLinks, step: linksStep, always: true},
+		{name: "link states", fields: fields{"Links.Topics"}, recover: (*recovery).takeLinkStates, always: true},
+		{name: "erasures", fields: fields{"Erasures"}, shared: takeErasures, step: erasuresStep},
+		{
+			name: "committed offsets", fields: fields{"Groups.Name", "Groups.Offsets", "Groups.Shares"},
+			recover: (*recovery).takeOffsets, always: true,
+		},
+	}
+}
+
+// target is the metadata that a restore or a recovery changes.
+type target struct {
+	from    *plan.Plan
+	level   int16            // the feature level that it gets
+	brokers []kafka.BrokerID // that serve attached topics
+	// replaces says that what the plan does not have is removed. A restore only adds.
+	replaces bool
+	image    func() *image.Image
+	propose  func(command.Command) error
+}
+
+func restoreTarget(ctx context.Context, b *base.Base, from *plan.Plan) *target {
+	return &target{
+		from: from, brokers: []kafka.BrokerID{b.Config.NodeID}, image: b.Meta.Image,
+		propose: func(cmd command.Command) error {
+			_, err := b.Meta.Propose(ctx, cmd)
+			return err
+		},
+	}
+}
+
+// restore runs the rows of a step.
+func (t *target) restore(s step) error {
+	for _, row := range kinds() {
+		if row.step != s {
+			continue
+		}
+		if err := row.shared(t); err != nil {
+			return fmt.Errorf("restore the %s: %w", row.name, err)
+		}
+	}
+	return nil
+}
+
+// outdated returns the metadata that the plan replaces.
+func (t *target) outdated() *image.Image {
+	if t.replaces {
+		return t.image()
+	}
+	return image.Empty()
+}
+
+func (t *target) apply(commands ...command.Command) error {
+	for _, cmd := range commands {
+		if err := t.propose(cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package restore
+
+import (
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// logState is what a recovery knows of the surviving replicas of a partition.
+type logState uint8
+
+const (
+	// logComplete: no lost broker could have led it.
+	logComplete logState = iota
+	// logUnproven: a survivor was in sync, but a lost broker may have continued without it since the last checkpoint.
+	logUnproven
+	// logBehind: no survivor is known to have been in sync.
+	logBehind
+	// logGone: no replica survives.
+	logGone
+)
+
+// judgeLog takes a partition as the survivor has it, and the latest leader epoch that is known.
+func judgeLog(p *image.Partition, epoch kafka.LeaderEpoch, lost []kafka.BrokerID, outdated bool) logState {
+	isLost := func(id kafka.BrokerID) bool { return slices.Contains(lost, id) }
+	left := slices.DeleteFunc(slices.Clone(p.Replicas), isLost)
+	witnessed := len(p.Witnesses) > 0 && !slices.ContainsFunc(p.Witnesses, isLost)
+	switch some := len(left) < len(p.Replicas); {
+	case len(left) == 0:
+		return logGone
+	case outdated && (some || epoch > p.Epoch), some && !slices.ContainsFunc(left, p.CountsOn) && !witnessed:
+		return logBehind
+	case slices.ContainsFunc(slices.Concat(p.ISR, p.Eligible, p.Witnesses), isLost):
+		return logUnproven
+	}
+	return logComplete
+}
+
+// loseBrokers takes the lost brokers out, and reports the partitions that may lose records.
+func (c *recovery) loseBrokers() error {
+	moved, err := c.left.Lose(c.lost)
+	c.addMoved(moved)
+	if len(c.image().Brokers) == 0 {
+		c.report.warn("No broker survives, so every partition continues with its remote segments, or empty. " +
+			"Start the replacements, and run an unclean election.")
+	}
+	c.logs = map[kafka.TopicID][]logState{}
+	for topic := range c.image().Topics() {
+		if topic.Attached() { // it has no logs
+			continue
+		}
+		states := slices.Repeat([]logState{logGone}, len(topic.Partitions))
+		c.logs[topic.ID] = states
+		before, known := c.survived.TopicByID(topic.ID)
+		if !known || before.Attached() || before.FirstEpoch != topic.FirstEpoch {
+			continue
+		}
+		for i, p := range before.Partitions {
+			if states[i] = judgeLog(p, topic.Partitions[i].Epoch, c.lost, c.found.Outdated); states[i] == logBehind {
+				c.addBehind(topic, i)
+			}
+		}
+	}
+	return err
+}
+
+func (c *recovery) addBehind(topic *image.Topic, partition int) {
+	p := topic.Partitions[partition]
+	behind := BehindPartition{Topic: topic.Name, Partition: int32(partition), Tiered: p.Tier != nil}
+	for _, id := range p.Replicas {
+		behind.Brokers = append(behind.Brokers, int32(id))
+	}
+	c.report.Behind = append(c.report.Behind, behind)
+}
+
+// logEnds returns the offsets at which the partitions of a topic continue, and math.MaxInt64 where a log survives.
+func (c *recovery) logEnds(id kafka.TopicID) []int64 {
+	ends := make([]int64, len(c.logs[id]))
+	for i, state := range c.logs[id] {
+		p, _ := c.image().PartitionByID(kafka.TopicIDPartition{ID: id, Partition: int32(i)})
+		if state != logGone {
+			ends[i] = math.MaxInt64
+		} else if p.Tier != nil {
+			ends[i] = p.Tier.End
+		}
+	}
+	return ends
+}
+
+func (c *recovery) hasCeilings(topic *plan.Topic) bool {
+	return c.image().FeatureLevel(command.Feature) >= command.Level9 && !c.found.Linked(topic.ID)
+}
+
+// setCeilings keeps new records from the offsets of lost ones, in every tiered partition that may have lost some.
+func (c *recovery) setCeilings() error {
+	committed := c.highestCommitted()
+	for i := range c.found.Topics {
+		topic := &c.found.Topics[i]
+		for j := 0; j < len(topic.Partitions) && c.hasCeilings(topic); j++ {
+			p, state := &topic.Partitions[j], c.logs[topic.ID][j]
+			tp, ceiling := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}, p.PendingCeiling
+			// Only its leader knows where a surviving log starts, so that one must open the tier state.
+			if state != logComplete && settings.IsTiered(topic.Configs) && (p.Tiered || state == logGone) {
+				ceiling = p.NextCeiling(committed[tp])
+				gap := OffsetGap{Topic: topic.Name, Partition: tp.Partition, Ceiling: ceiling}
+				c.report.Gaps = append(c.report.Gaps, gap)
+			}
+			if err := c.left.SetCeiling(tp, ceiling); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *recovery) highestCommitted() map[kafka.TopicIDPartition]int64 {
+	highest := map[kafka.TopicIDPartition]int64{}
+	for _, group := range c.found.Groups {
+		if kafka.IsImportPosition(group.Name) { // it counts rows of a file
+			continue
+		}
+		for _, offset := range group.Offsets {
+			tp := kafka.TopicIDPartition{ID: offset.TopicID, Partition: offset.Partition}
+			highest[tp] = max(highest[tp], offset.Offset)
+		}
+		for _, share := range group.Shares {
+			highest[share.TopicIDPartition] = max(highest[share.TopicIDPartition], share.End())
+		}
+	}
+	return highest
+}

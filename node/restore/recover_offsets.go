@@ -1,0 +1,100 @@
+package restore
+
+import (
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// takeOffsets caps the surviving committed offsets at what is left of each log, and gives the groups whose partition of
+// __consumer_offsets is gone those of the checkpoint. Both use the metadata of an undo.
+func (c *recovery) takeOffsets() error {
+	stored := c.image().FeatureLevel(command.Feature) >= command.Level3
+	ends, byTopic := map[kafka.TopicID][]int64{}, map[kafka.TopicID][]command.SavedGroup{}
+	for i := 0; i < len(c.found.Topics) && stored; i++ {
+		if topic := &c.found.Topics[i]; !c.found.Linked(topic.ID) {
+			ends[topic.ID] = c.logEnds(topic.ID)
+			if err := c.capOffsets(topic, slices.Clone(ends[topic.ID])); err != nil {
+				return err
+			}
+		}
+	}
+	for _, group := range c.found.Groups {
+		switch {
+		case !c.lostOffsets(group.Name):
+		case len(group.Shares) > 0:
+			c.report.warn("Only lost nodes had the state of share group %s. It starts again by "+
+				"share.auto.offset.reset: set its offsets before its members start.", group.Name)
+		case len(group.Offsets) > 0 && !stored:
+			c.report.warn("Only lost nodes had the committed offsets of group %s. It starts again by "+
+				"auto.offset.reset: set its offsets before its members start.", group.Name)
+		case c.collectOffsets(byTopic, group, ends):
+			c.report.Groups = append(c.report.Groups, group.Name)
+		}
+	}
+	for id, groups := range byTopic {
+		if err := c.left.AddOffsets(id, groups, c.found.Newer); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// capOffsets also handles an undo that has given up records. The offsets that the survivors have committed belong to
+// the records before it, and others may follow in the next leader epoch. A checkpoint does not show an undo that the
+// survivor has missed together with the deletion, so any later epoch counts unless that undo has set a ceiling.
+func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
+	now, _ := c.image().HeadingByID(topic.ID)
+	before, known := c.survived.TopicByID(topic.ID)
+	if deleted, found := c.survived.Deleted(topic.ID); found {
+		before, known = deleted.Topic, true
+	}
+	if known && (now.FirstEpoch != before.FirstEpoch || c.survived.FeatureLevel(command.Feature) < command.Level9) {
+		for i := range min(len(before.Partitions), len(topic.Partitions)) {
+			epochs := topic.Partitions[i].Epochs
+			later := func(e storage.EpochEntry) bool { return e.Epoch > before.Partitions[i].Epoch }
+			if at := slices.IndexFunc(epochs, later); at >= 0 {
+				ends[i] = min(ends[i], epochs[at].StartOffset)
+			}
+		}
+	}
+	if slices.Min(ends) == math.MaxInt64 {
+		return nil
+	}
+	return c.left.CapOffsets(topic.ID, c.now.UnixMilli(), ends)
+}
+
+// lostOffsets reports whether no replica of a group's partition of __consumer_offsets survives.
+func (c *recovery) lostOffsets(group string) bool {
+	topic, found := c.image().Heading(kafka.GroupMetadataTopic)
+	return !found || c.logs[topic.ID][kafka.CoordinatorPartition(group, topic.PartitionCount)] == logGone
+}
+
+// collectOffsets adds a group's offsets of existing topics, at most up to ends, and reports whether it has any.
+func (c *recovery) collectOffsets(byTopic map[kafka.TopicID][]command.SavedGroup, group checkpoint.Group,
+	ends map[kafka.TopicID][]int64,
+) bool {
+	saved := map[kafka.TopicID][]command.SavedOffset{}
+	for _, offset := range group.Offsets {
+		id, i := offset.TopicID, offset.Partition
+		if _, exists := c.image().PartitionByID(kafka.TopicIDPartition{ID: id, Partition: i}); !exists {
+			continue
+		}
+		if int(i) < len(ends[id]) && offset.Offset > ends[id][i] && !kafka.IsImportPosition(group.Name) {
+			offset.Offset, offset.LeaderEpoch = ends[id][i], kafka.NoLeaderEpoch
+		}
+		saved[id] = append(saved[id], command.SavedOffset{
+			Partition: i, Offset: offset.Offset, LeaderEpoch: offset.LeaderEpoch, Metadata: offset.Metadata,
+			ExpiresAt: offset.ExpiresAt,
+		})
+	}
+	for id, offsets := range saved {
+		byTopic[id] = append(byTopic[id], command.SavedGroup{Name: group.Name, Offsets: offsets})
+	}
+	return len(saved) > 0
+}

@@ -1,0 +1,138 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore"
+	"github.com/firnlog/firn/metastore/command"
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// deleteOutdated deletes the survivor's topics that the checkpoint does not have under their names. An attached topic
+// follows its source, so it gives way only to a topic with its id or name.
+func (c *recovery) deleteOutdated() error {
+	img := c.image()
+	names, displaced := map[kafka.TopicID]string{}, map[kafka.TopicID]bool{}
+	for i := range c.found.Deleted {
+		names[c.found.Deleted[i].Topic.ID] = ""
+	}
+	for i := range c.found.Topics {
+		topic := &c.found.Topics[i]
+		names[topic.ID] = topic.Name
+		if other, found := img.Heading(topic.Name); found {
+			displaced[other.ID] = true
+		} else if other, found := img.Collision(topic.Name); found {
+			displaced[other.ID] = true
+		}
+	}
+	for topic := range img.Headings() {
+		name, listed := names[topic.ID]
+		switch attached := topic.Attached(); {
+		case kafka.IsInternalTopic(topic.Name), name == topic.Name && !attached:
+		case attached && !listed && !displaced[topic.ID]:
+		case breakage.RecoveryKeepsOutdated && !attached && name == "" && !displaced[topic.ID]:
+			c.found.Deleted = slices.DeleteFunc(c.found.Deleted, func(d plan.DeletedTopic) bool {
+				return d.Topic.ID == topic.ID
+			})
+		default:
+			if err := c.left.DeleteTopic(topic.ID, listed && !attached); err != nil {
+				return err
+			}
+			c.report.warn("The lost nodes had deleted topic %s (id %s). The recovery repeats that.",
+				topic.Name, topic.ID)
+		}
+	}
+	return nil
+}
+
+func (c *recovery) takeTopics() error {
+	for i := range c.found.Topics {
+		topic := &c.found.Topics[i]
+		before, known := c.image().HeadingByID(topic.ID)
+		found := foundTopic(topic)
+		found.Configs = withThrottles(found.Configs, before.Configs)
+		placed, err := c.left.SetTopic(found, c.lost)
+		if err != nil {
+			return err
+		}
+		c.addMoved(placed)
+		for j := range topic.Partitions {
+			if err := c.takeHistory(topic, int32(j), known); err != nil {
+				return fmt.Errorf("partition %d of topic %s: %w", j, topic.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// takeHistory gives a partition its remote segments. It reports a difference if the survivor has the topic.
+func (c *recovery) takeHistory(topic *plan.Topic, partition int32, known bool) error {
+	found, tp := &topic.Partitions[partition], kafka.TopicIDPartition{ID: topic.ID, Partition: partition}
+	if !found.Tiered {
+		return nil
+	}
+	tier, items, err := c.left.Items(tp)
+	if err != nil {
+		return err
+	}
+	before := int64(-1)
+	if tier != nil {
+		sameStart := tier.Start == found.Start && tier.Undo.Shifted(-c.image().ElapsedMs) == found.LocalUndo
+		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
+			return nil
+		}
+	}
+	if known {
+		c.report.Found = append(c.report.Found, FoundHistory{
+			Topic: topic.Name, Partition: partition, Before: before, End: found.End,
+		})
+	}
+	history := restoredHistory(found)
+	history.Undo = command.Undo(found.LocalUndo)
+	return c.left.SetHistory(tp, history, found.EndEpoch)
+}
+
+// takeDeleted gives the partitions whose last upload may lack records their ceilings now, while the watermarks of the
+// lost nodes are known.
+func (c *recovery) takeDeleted() error {
+	for i := range c.found.Deleted {
+		topic, uploads := &c.found.Deleted[i].Topic, c.found.Deleted[i].Deletion.Uploads
+		for j := 0; j < min(len(uploads), len(topic.Partitions)) && c.hasCeilings(topic); j++ {
+			p := &topic.Partitions[j]
+			if p.Ceiling = p.PendingCeiling; !uploads[j].Done || uploads[j].Unsure {
+				p.Ceiling = p.NextCeiling(0)
+			}
+		}
+	}
+	return recoverDeleted(c.left, c.found, c.lost)
+}
+
+func (c *recovery) addMoved(moved []metastore.MovedPartition) {
+	for _, p := range moved {
+		c.report.Moved = append(c.report.Moved, MovedPartition{
+			Topic: p.Topic, Partition: p.Partition, Broker: int32(p.Broker), Tiered: p.Tiered,
+		})
+	}
+}
+
+func foundTopic(found *plan.Topic) command.RestoredTopic {
+	topic := command.RestoredTopic{
+		ID: found.ID, Name: found.Name, Configs: found.Configs, Origins: found.Origins,
+		ReplicationFactor: wantedReplicas(found),
+	}
+	for i := range found.Partitions {
+		topic.Partitions = append(topic.Partitions, restoredHistory(&found.Partitions[i]))
+	}
+	return topic
+}
+
+func restoredHistory(found *plan.Partition) command.RestoredPartition {
+	return command.RestoredPartition{
+		LeaderEpoch: found.LeaderEpoch, Tiered: found.Tiered, Start: found.Start, End: found.End,
+		Version: found.Version, Bytes: found.Bytes, Segments: found.Segments, Items: found.Items,
+		Undo: command.Undo(found.Undo), Ceiling: found.Ceiling,
+	}
+}
