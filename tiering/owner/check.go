@@ -67,6 +67,8 @@ const (
 	// gatherTimeout bounds a few small requests with their retries, and catchUpTimeout two elections.
 	gatherTimeout  = time.Minute
 	catchUpTimeout = 15 * time.Second
+	// indexesOfOneHistory is half the gap that a quorum recovery leaves in the metadata log.
+	indexesOfOneHistory = 1 << 31
 )
 
 func (c *checker) check(ctx context.Context) (v *verdict, err error) {
@@ -137,6 +139,11 @@ func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 		v.stop = stop(Ahead, "another copy of the metadata has adopted it: %s", e.adoption.origin())
 	case e.generation != nil && e.generation.standingIn(record.Generations) == foreign:
 		v.stop = stop(Ahead, "%s, which the metadata lacks", e.generation.origin())
+		if theirs.Compare(own) > 0 && theirs.Index+indexesOfOneHistory < c.metadata.Image().Index {
+			v.stop = stop(Ahead, "lost voters have run with their old disks after the quorum recovery: %s",
+				e.generation.origin())
+			v.stop.lostVoters = true
+		}
 	case theirs.Compare(own) > 0 && c.isBeyond(theirs):
 		v.stop = stop(Ahead, "it has the checkpoint %s, which the metadata lacks", checkpoint.KeyOf(c.cluster, theirs))
 		v.beyond = theirs

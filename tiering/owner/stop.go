@@ -26,16 +26,22 @@ type StopError struct {
 	Cause Cause
 	// Evidence is what the check has found. It names no topic, because health shows it to any caller.
 	Evidence string
+
+	lostVoters bool // it is voters from before a quorum recovery that are ahead
 }
 
 // Error names the cause and the command that helps.
 func (e *StopError) Error() string {
-	switch e.Cause {
-	case WrongStore:
+	switch {
+	case e.lostVoters:
+		return "the bucket is ahead of this recovered cluster (" + e.Evidence + "): stop the nodes that were " +
+			"named in --lost and give them empty disks; then stop this node and run `firn tier adopt`, which lists " +
+			"the records that they have uploaded since and that it gives up"
+	case e.Cause == WrongStore:
 		return "the object store is not the one that this cluster has used, or is an incomplete copy of it (" +
 			e.Evidence + "): set firn.object.store to the right URL, or finish the copy by running `firn tier copy` with " +
 			"the former store's settings; if the objects are permanently lost, see `firn tier adopt --help`"
-	case Ahead:
+	case e.Cause == Ahead:
 		return "the bucket is ahead of this node, which runs from an old disk snapshot or is a clone (" + e.Evidence +
 			"): start the node on its current disk or, if that is lost, run `firn restore` with empty directories; to " +
 			"give up the newer data instead, see `firn tier adopt --help`"
