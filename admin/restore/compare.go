@@ -46,6 +46,9 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 			if i < len(back.Partitions) {
 				end = back.Partitions[i].End
 			}
+			if tier := topic.Partitions[i].Tier; tier != nil {
+				end = planning.FirstLost(end, tier.Ceiling, log.End)
+			}
 			if lost := log.Lag(end); lost > 0 {
 				one.Lost += lost
 				one.losses = append(one.losses, survey.Place{Topic: topic.Name, Partition: int32(i), Offset: log.End - lost})

@@ -101,7 +101,7 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	}
 	tree := &Tree{
 		Start: tier.Start, End: tier.End, Version: tier.Version, Bytes: tier.Bytes, Count: tier.Segments,
-		ShownStart: tier.ShownStart(), manifests: m, tp: tp, topic: topic, items: items,
+		ShownStart: tier.ShownStart(), LeaderEpoch: tier.LeaderEpoch, manifests: m, tp: tp, topic: topic, items: items,
 	}
 	m.keep(&kept{key: tp, bytes: treeBytes + itemBytes*int64(len(items)), tree: tree})
 	return tree, nil

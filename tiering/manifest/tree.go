@@ -20,6 +20,8 @@ type Tree struct {
 	Version    int64
 	Bytes      int64 // of all objects of segments that are part of the log
 	Count      int64 // of these segments
+	// LeaderEpoch is that of the command that made this version.
+	LeaderEpoch kafka.LeaderEpoch
 
 	manifests *Manifests
 	tp        kafka.TopicIDPartition

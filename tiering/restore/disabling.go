@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/firnlog/firn/internal/settings"
@@ -14,8 +13,5 @@ func (t *Topic) cancelDisabling() {
 	if !remote || settings.IsTiered(t.Configs) {
 		return
 	}
-	configs := map[string]string{}
-	maps.Copy(configs, t.Configs)
-	configs["remote.storage.enable"] = "true"
-	t.Configs, t.TieredAgain = configs, true
+	t.Configs, t.TieredAgain = with(t.Configs, "remote.storage.enable", "true"), true
 }

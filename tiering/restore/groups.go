@@ -66,8 +66,10 @@ func (p *planner) attachedByName() map[string]kafka.TopicID {
 }
 
 // linked reports whether a link will copy the records that a topic has lost, so that its groups need not move back.
-func (p *planner) linked(topic kafka.TopicID) bool {
-	link := p.plan.TopicLinks[topic].Unsealed()
+func (p *planner) linked(topic kafka.TopicID) bool { return p.plan.linked(topic) }
+
+func (p *Plan) linked(topic kafka.TopicID) bool {
+	link := p.TopicLinks[topic].Unsealed()
 	return link != nil && link.State != image.LinkOpen && link.State != image.LinkEnding
 }
 

@@ -166,10 +166,17 @@ func TestAClusterIsChosenOnlyWhereThereIsNoDoubt(t *testing.T) {
 	c.topic("events", 1, true)
 	c.checkpoint()
 	other := newID()
-	must(t, c.bucket.Put(t.Context(), other.Hex()+"/x", strings.NewReader("x"), 1, objectstore.PutOptions{}))
+	must(t, c.bucket.Put(t.Context(), other.Hex()+"/meta/shard/x", strings.NewReader("x"), 1, objectstore.PutOptions{}))
+	must(t, checkpoint.Take(t.Context(), c.bucket, old, other, time.Now()))
+	if plan := c.plan(restore.Options{}); plan.Cluster != old {
+		t.Errorf("after an interrupted restore, it chooses %s", plan.Cluster.Hex())
+	}
+	must(t, c.bucket.Delete(t.Context(), old.Hex()+"/claim"))
+	root := checkpoint.KeyOf(other, command.CheckpointID{Index: 1})
+	must(t, c.bucket.Put(t.Context(), root, strings.NewReader("x"), 1, objectstore.PutOptions{}))
 	fails("found 2 clusters in this store", restore.Options{})
 	fails("topic nothing: it is not in the latest checkpoint", restore.Options{Cluster: old, Topics: []string{"nothing"}})
-	must(t, checkpoint.Take(t.Context(), c.bucket, other, newID(), time.Now()))
+	must(t, checkpoint.Take(t.Context(), c.bucket, other, old, time.Now()))
 	if plan := c.plan(restore.Options{Topics: []string{"events", "events"}}); plan.Cluster != old || len(plan.Topics) != 1 {
 		t.Errorf("%+v", plan)
 	}

@@ -29,7 +29,9 @@ func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall
 		if err != nil {
 			return nil, markDamage(err)
 		}
-		return &storage.RestoredLog{Epochs: epochEntries(tail.LeaderEpochs), Producers: tail.ProducerSnapshot}, nil
+		return &storage.RestoredLog{
+			Epochs: epochEntries(tail.LeaderEpochs), Producers: producersOf(tail, tree.LeaderEpoch),
+		}, nil
 	}
 }
 

@@ -9,14 +9,23 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
 // findCompleteUntil determines the time up to which each partition with remote storage is complete, and all of them.
 func (p *planner) findCompleteUntil() error {
+	return p.plan.raiseCompleteUntil(func(topic *Topic, index int) int64 {
+		partition := &topic.Partitions[index]
+		return max(partition.lastWrittenAt(), partition.completeBy(partition.Watermark))
+	})
+}
+
+// raiseCompleteUntil takes further evidence: a time up to which each partition is complete, or 0.
+func (p *Plan) raiseCompleteUntil(evidence func(topic *Topic, index int) int64) error {
 	earliest := int64(math.MaxInt64)
-	for i := range p.plan.Topics {
-		topic := &p.plan.Topics[i]
+	for i := range p.Topics {
+		topic := &p.Topics[i]
 		config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
 		if err != nil {
 			return fmt.Errorf("topic %s: %w", topic.Name, err)
@@ -26,27 +35,62 @@ func (p *planner) findCompleteUntil() error {
 		}
 		for j := range topic.Partitions {
 			partition := &topic.Partitions[j]
-			partition.CompleteUntil = partition.completeUntil()
+			partition.CompleteUntil = max(partition.CompleteUntil, evidence(topic, j))
 			earliest = min(earliest, partition.CompleteUntil)
 		}
 	}
 	if earliest != math.MaxInt64 {
-		p.plan.CompleteUntil = earliest
+		p.CompleteUntil = earliest
 	}
 	return nil
 }
 
-// completeUntil returns when the last record that comes back was written. Either time of a segment may be too late: the
+// completeBy returns the time of a report if the restored log has every record that was committed then, or else 0.
+func (p *Partition) completeBy(report checkpoint.Watermark) int64 {
+	if !report.Known || report.Offset > p.End {
+		return 0
+	}
+	return report.ReportedAt
+}
+
+// takeOlderReports uses an older checkpoint as evidence. A partition that has lost its newest records may have been
+// idle then, or may not have existed.
+func (p *Plan) takeOlderReports(older *checkpoint.Checkpoint) error {
+	topics := topicsOf(older)
+	return p.raiseCompleteUntil(func(topic *Topic, index int) int64 {
+		if then := topics[topic.ID]; then != nil && index < len(then.Partitions) {
+			return topic.Partitions[index].completeBy(then.Partitions[index].Watermark)
+		}
+		return older.Root.WrittenAt
+	})
+}
+
+// lookBack reads older checkpoints until one precedes the time up to which every partition is complete.
+func (p *planner) lookBack(ctx context.Context) error {
+	for root := p.plan.Checkpoint; root.FeatureLevel >= command.Level9 && root.WrittenAt > p.plan.CompleteUntil; {
+		older, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, root.WrittenAt)
+		if errors.Is(err, checkpoint.ErrNone) {
+			return nil
+		}
+		if err == nil {
+			err = p.plan.takeOlderReports(older)
+		}
+		if err != nil {
+			return err
+		}
+		root = older.Root
+	}
+	return nil
+}
+
+// lastWrittenAt returns when the last record that comes back was written. Either time of a segment may be too late: the
 // producer sets the timestamps, and a follower that catches up appends later than its leader did.
-func (p *Partition) completeUntil() int64 {
+func (p *Partition) lastWrittenAt() int64 {
 	if len(p.Items) == 0 {
 		return 0
 	}
 	last := p.Items[len(p.Items)-1].Summary()
-	if last.MaxTimestamp < 0 || last.LastAppendedAt < 0 {
-		return max(last.MaxTimestamp, last.LastAppendedAt, 0)
-	}
-	return min(last.MaxTimestamp, last.LastAppendedAt)
+	return max(earlierKnown(last.MaxTimestamp, last.LastAppendedAt), 0)
 }
 
 // committedKey identifies a committed offset.
@@ -63,9 +107,12 @@ func keyOf(group string, offset *checkpoint.Offset) committedKey {
 // rewindGroups moves each committed offset back to what it was in the last checkpoint before a time, or else to the log
 // start. The timestamps of the records are of no use: a group that lags processes old records late.
 func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
-	before := p.plan.CompleteUntil
-	if !to.IsZero() {
-		before = to.UnixMilli()
+	before := to.UnixMilli()
+	if to.IsZero() {
+		if err := p.lookBack(ctx); err != nil {
+			return err
+		}
+		before = p.plan.CompleteUntil
 	}
 	older := map[committedKey]checkpoint.Offset{}
 	var olderGroups []checkpoint.Group

@@ -19,6 +19,31 @@ type Succession struct {
 	Into kafka.UUID
 	// TakeOver is the successor whose claim is replaced; zero for none.
 	TakeOver kafka.UUID
+	// Interrupted is a successor whose claim is replaced as long as its restore has not finished; zero for none.
+	Interrupted kafka.UUID
+}
+
+// UnfinishedClaim returns the claim on a cluster if the restore that wrote it has not finished, or else nil. A restore
+// writes its first checkpoint last, and its node does not start before that.
+func UnfinishedClaim(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
+	*checkpoint.TakenError, error,
+) {
+	claims, err := checkpoint.Claims(ctx, bucket, cluster)
+	if err != nil || len(claims) != 1 {
+		return nil, err
+	}
+	if exists, err := HasState(ctx, bucket, claims[0].Successor); exists || err != nil {
+		return nil, err
+	}
+	return claims[0], nil
+}
+
+// HasState reports whether a cluster has a checkpoint or a remote segment.
+func HasState(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+	if newest, err := checkpoint.NewestKey(ctx, bucket, cluster); newest != "" || err != nil {
+		return newest != "", err
+	}
+	return hasSegments(ctx, bucket, cluster.Hex()+"/")
 }
 
 // Check returns an error if the restore would orphan what another cluster has uploaded, or could not own what it
@@ -38,18 +63,46 @@ func (s Succession) Check(ctx context.Context, bucket objectstore.Bucket, plan *
 	if owner == s.Into {
 		return true, checkRemaining(ctx, bucket, plan, claims[:len(claims)-1])
 	}
-	first := claims[0]
+	if owner == s.Interrupted && len(claims) == 1 {
+		if finished, err := HasState(ctx, bucket, owner); !finished || err != nil {
+			return false, err
+		}
+	}
+	return false, s.checkTakeOver(ctx, bucket, plan, claims)
+}
+
+// joinAdvice is for an operator who runs the restore on every node.
+const joinAdvice = "if that restore ran on another node of this cluster, start this node with empty directories " +
+	"instead, and it joins"
+
+// checkTakeOver rejects a restore of a cluster that another one owns, unless it may replace that one.
+func (s Succession) checkTakeOver(ctx context.Context, bucket objectstore.Bucket, plan *Plan,
+	claims []*checkpoint.TakenError,
+) error {
+	first, owner := claims[0], claims[len(claims)-1].Successor
+	if plan.selected && s.TakeOver != first.Successor {
+		read, err := checkpoint.Read(ctx, bucket, owner)
+		if err != nil && !errors.Is(err, checkpoint.ErrNone) {
+			return err
+		}
+		if err == nil && !slices.ContainsFunc(plan.Topics, func(topic Topic) bool { return hasTopic(read, topic.ID) }) {
+			return fmt.Errorf("%w, so its other topics can be added only to cluster %s: stop that cluster's node, and "+
+				"run this command with its settings and directories; if those are lost, first run `firn restore "+
+				"--cluster %[2]s`", first, owner.Hex())
+		}
+	}
 	switch advice, err := adviseSuccessor(ctx, bucket, claims); {
 	case err != nil:
-		return false, err
+		return err
 	case advice != "":
-		return false, fmt.Errorf("%w, and restoring it again would lose the records that were uploaded since: use `firn "+
-			"restore %s` instead", first, advice)
+		return fmt.Errorf("%w, and restoring it again would lose the records that were uploaded since: %s; if the "+
+			"restored cluster is lost too, use `firn restore %s`", first, joinAdvice, advice)
 	case s.TakeOver != first.Successor:
-		return false, fmt.Errorf("%w: restore the current owner with `firn restore --cluster %s`, or, if it never "+
-			"started, use --cluster %s --take-over %s", first, owner.Hex(), plan.Cluster.Hex(), first.Successor.Hex())
+		return fmt.Errorf("%w: %s; if the restored cluster is lost too, use `firn restore --cluster %s`, or, to "+
+			"repeat the restore in its place, --cluster %s --take-over %s", first, joinAdvice, owner.Hex(),
+			plan.Cluster.Hex(), first.Successor.Hex())
 	}
-	return false, nil
+	return nil
 }
 
 // checkOrigins rejects a cluster that has lost its predecessor's objects to a restore with --take-over.

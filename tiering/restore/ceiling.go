@@ -1,0 +1,146 @@
+package restore
+
+import (
+	"iter"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// Range is the offsets from Start (inclusive) to End (exclusive).
+type Range struct{ Start, End int64 }
+
+// FirstLost returns where the records of a log continue after the remote end: at the ceiling, if the log has crossed
+// the gap before it.
+func FirstLost(remoteEnd, ceiling, logEnd int64) int64 {
+	if ceiling <= logEnd {
+		return max(remoteEnd, ceiling)
+	}
+	return remoteEnd
+}
+
+// appendUnrestored adds the offsets that a log had committed after its remote end, if it has reported any.
+func appendUnrestored(ranges []Range, remoteEnd, ceiling int64, report checkpoint.Watermark) []Range {
+	if first := FirstLost(remoteEnd, ceiling, report.Offset); report.Known && first < report.Offset {
+		return append(ranges, Range{first, report.Offset})
+	}
+	return ranges
+}
+
+// Unrestored returns the offsets that are known to be lost. Records after the last report may be lost too.
+func (p *Partition) Unrestored() []Range {
+	return append(appendUnrestored(nil, p.End, p.PendingCeiling, p.Watermark), p.Replaced...)
+}
+
+// SetCeilings keeps new records from getting the offsets of lost ones. It is for a cluster at feature level 9.
+func (p *Plan) SetCeilings() {
+	// The reported margin only covers the time until the next checkpoint, and older levels report none.
+	unbounded := len(p.Damaged) > 0 || p.unreadableSuccessor || p.Checkpoint.FeatureLevel < command.Level9
+	for topic := range p.allTopics() {
+		// A link keeps its source's offsets. The registry is the only writer of its topic, and compares leader epochs.
+		if !topic.Tiered || p.linked(topic.ID) || settings.IsRegistryManaged(topic.Configs) {
+			continue
+		}
+		for i := range topic.Partitions {
+			partition := &topic.Partitions[i]
+			if !partition.Tiered && !settings.IsTiered(topic.Configs) { // a new one has no tier state yet
+				continue
+			}
+			widened := *partition
+			widened.Watermark.Margin = max(partition.Watermark.Margin, partition.ReplacedMargin)
+			if unbounded {
+				widened.Watermark.Margin = checkpoint.MaxMargin
+			}
+			partition.Ceiling = widened.NextCeiling(partition.Seen)
+			if p.unreadableSuccessor { // its records began at the ceiling that it had got
+				partition.Ceiling = widened.NextCeiling(partition.NextCeiling(partition.Seen))
+			}
+		}
+	}
+}
+
+// allTopics visits the topics of a plan, including the deleted ones.
+func (p *Plan) allTopics() iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		for i := range p.Topics {
+			if !yield(&p.Topics[i]) {
+				return
+			}
+		}
+		for i := range p.Deleted {
+			if !yield(&p.Deleted[i].Topic) {
+				return
+			}
+		}
+	}
+}
+
+// topicsOf returns the topics of a checkpoint, including the deleted ones.
+func topicsOf(read *checkpoint.Checkpoint) map[kafka.TopicID]*checkpoint.Topic {
+	topics := map[kafka.TopicID]*checkpoint.Topic{}
+	for i := range read.Topics {
+		topics[read.Topics[i].ID] = &read.Topics[i]
+	}
+	for i := range read.Deleted {
+		topics[read.Deleted[i].Topic.ID] = &read.Deleted[i].Topic
+	}
+	return topics
+}
+
+// noteCommitted raises Seen to the committed offsets and share states of a checkpoint.
+func (p *Plan) noteCommitted(read *checkpoint.Checkpoint) {
+	highest := highestCommitted(read)
+	for topic := range p.allTopics() {
+		for i := range topic.Partitions {
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			topic.Partitions[i].Seen = max(topic.Partitions[i].Seen, highest[tp])
+		}
+	}
+}
+
+// highestCommitted returns how far groups have read each partition. A client may commit any number, so an offset that
+// the log cannot have reached does not count.
+func highestCommitted(read *checkpoint.Checkpoint) map[kafka.TopicIDPartition]int64 {
+	highest, topics := map[kafka.TopicIDPartition]int64{}, topicsOf(read)
+	note := func(id kafka.TopicID, index int32, offset int64) {
+		topic := topics[id]
+		if topic == nil || index < 0 || int(index) >= len(topic.Partitions) {
+			return
+		}
+		tp, p := kafka.TopicIDPartition{ID: id, Partition: index}, &topic.Partitions[index]
+		if offset <= max(p.End, p.Ceiling, p.Watermark.Offset)+checkpoint.MaxMargin {
+			highest[tp] = max(highest[tp], offset)
+		}
+	}
+	ids := map[string]kafka.TopicID{}
+	for i := range read.Topics {
+		ids[read.Topics[i].Name] = read.Topics[i].ID
+	}
+	for _, group := range read.Groups {
+		if kafka.IsImportPosition(group.Name) { // a row of a file, not an offset
+			continue
+		}
+		for _, offset := range group.Offsets {
+			if offset.TopicID.IsZero() {
+				offset.TopicID = ids[offset.Topic]
+			}
+			note(offset.TopicID, offset.Partition, offset.Offset)
+		}
+		for _, share := range group.Shares {
+			note(share.ID, share.Partition, share.End())
+		}
+	}
+	for i := range read.Deleted {
+		for _, group := range read.Deleted[i].Groups {
+			if kafka.IsImportPosition(group.Name) {
+				continue
+			}
+			for _, offset := range group.Offsets {
+				note(read.Deleted[i].Topic.ID, offset.Partition, offset.Offset)
+			}
+		}
+	}
+	return highest
+}

@@ -1,0 +1,220 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// planner is a plan in the making.
+type planner struct {
+	bucket    objectstore.Bucket
+	cluster   kafka.UUID
+	manifests *manifest.Manifests // as of the checkpoint
+	plan      *Plan
+	uploads   []image.LastUpload // of the one topic that is planned, if that is deleted
+	resumes   bool               // surviving brokers may finish pending last uploads
+	// fences has, for some partitions, the lowest leader epoch whose uploads continue the log.
+	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch
+}
+
+func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(workers)
+	p.plan.Topics = make([]Topic, len(topics))
+	for i := range topics {
+		from, to := &topics[i], &p.plan.Topics[i]
+		*to = Topic{
+			ID: from.ID, Name: from.Name, Configs: from.Configs, Tiered: from.Tiered(),
+			Partitions: make([]Partition, len(from.Partitions)), ReplicationFactor: from.ReplicationFactor,
+		}
+		if to.Tiered {
+			if to.Origins = from.Origins; len(to.Origins) == 0 {
+				to.Origins = []kafka.UUID{p.cluster}
+			}
+		}
+		for j := range from.Partitions {
+			to.Partitions[j].LeaderEpoch = from.Partitions[j].LeaderEpoch
+			to.Partitions[j].Watermark = from.Partitions[j].Watermark
+			if !from.Partitions[j].Tiered {
+				continue
+			}
+			group.Go(func() error {
+				err := p.addPartition(ctx, to, int32(j), &from.Partitions[j])
+				if err != nil {
+					return fmt.Errorf("partition %d of topic %s: %w", j, to.Name, err)
+				}
+				return nil
+			})
+		}
+	}
+	return group.Wait()
+}
+
+// addPartition rolls a partition forward from where the checkpoint has it.
+func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, from *checkpoint.Partition) error {
+	to := &topic.Partitions[index]
+	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
+	to.Tiered, to.Version, to.Items = true, from.Version, from.Items
+	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
+	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, from.End
+	to.Watermark, to.PendingCeiling = from.Watermark, from.Ceiling
+	edge := checkpoint.Edge{ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch}
+	if len(from.Items) > 0 {
+		edge.LeaderEpoch = from.Items[len(from.Items)-1].Summary().LeaderEpoch
+	}
+	if fence, found := p.fences[tp]; found {
+		edge.LeaderEpoch = max(edge.LeaderEpoch, fence)
+	}
+	forward, err := p.rollForward(ctx, topic, edge)
+	if err != nil {
+		return err
+	}
+	to.Damaged = forward.Damaged
+	last := forward.Last
+	if last != nil {
+		to.take(forward, len(topic.Origins)-1)
+		if err := p.cut(ctx, tp, to, forward.Start); err != nil {
+			return err
+		}
+	} else if last, err = p.neededTail(ctx, topic, tp, to); err != nil {
+		return err
+	}
+	to.Undo, to.LocalUndo = from.Undo.Within(to.Start, to.End), from.Undo.Within(to.Start, math.MaxInt64)
+	if last != nil {
+		to.Epochs = epochEntries(last.LeaderEpochs)
+		if last.EndOffset == to.End {
+			to.Producers = producersOf(last, from.LeaderEpoch)
+		}
+	}
+	for _, item := range to.Items {
+		to.LeaderEpoch = max(to.LeaderEpoch, item.Summary().LeaderEpoch)
+	}
+	for _, start := range to.Epochs {
+		to.LeaderEpoch = max(to.LeaderEpoch, start.Epoch)
+		if last.EndOffset == to.End && start.StartOffset < to.End {
+			to.EndEpoch = start.Epoch
+		}
+	}
+	return p.findLost(ctx, topic, tp, to)
+}
+
+// rollForward finds what is newer than the checkpoint. Once disabling tiered storage has emptied a partition, nothing
+// is: its objects only wait to be collected. Tiered storage is enabled again in a checkpoint before the next upload.
+func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint.Edge) (*checkpoint.Forward, error) {
+	settings, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
+	if err != nil {
+		return nil, err
+	}
+	emptied := !settings.RemoteStorageEnable && topic.Partitions[edge.Partition.Partition].Segments == 0
+	if emptied || isDone(p.uploads, edge.Partition.Partition) {
+		return &checkpoint.Forward{Start: -1}, nil
+	}
+	forward, err := checkpoint.RollForward(ctx, p.bucket, edge)
+	if p.isDeleted() && errors.Is(err, objectstore.ErrArchived) { // its last upload is restored as unsure
+		return &checkpoint.Forward{Start: -1, Damaged: []string{err.Error()}}, nil
+	}
+	return forward, err
+}
+
+// take adds the segments that are newer than the checkpoint.
+func (p *Partition) take(forward *checkpoint.Forward, origin int) {
+	for _, entry := range forward.Entries {
+		p.Items = append(p.Items[:len(p.Items):len(p.Items)], entry.WithOrigin(origin))
+		p.Segments, p.Bytes = p.Segments+1, p.Bytes+entry.ObjectBytes
+	}
+	p.Found, p.End = len(forward.Entries), forward.Last.EndOffset
+	p.Version += int64(p.Found)
+}
+
+// cut moves the log start forward to where the newest segment has seen it. What it has passed since the checkpoint is
+// garbage that no metadata tells of any more: verification finds it.
+func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partition, start int64) error {
+	if start <= to.Start {
+		return nil
+	}
+	to.Start, to.Segments, to.Bytes = start, 0, 0
+	for len(to.Items) > 0 && to.Items[0].Summary().EndOffset <= start {
+		to.Items = to.Items[1:]
+	}
+	for _, item := range to.Items {
+		s := item.Summary()
+		to.Segments, to.Bytes = to.Segments+s.Segments, to.Bytes+s.ObjectBytes
+	}
+	if len(to.Items) == 0 || to.Items[0].Summary().BaseOffset >= start {
+		return nil
+	}
+	// The start may lie in a sealed part of the manifest, which lists segments that are not part of the log any more.
+	entries, err := p.entries(ctx, tp, to.Items[0])
+	for _, entry := range entries {
+		if entry.EndOffset <= start {
+			to.Segments, to.Bytes = to.Segments-1, to.Bytes-entry.ObjectBytes
+		}
+	}
+	return err
+}
+
+// entries lists the segments that an item stands for.
+func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item command.Item) (
+	entries []command.SegmentEntry, err error,
+) {
+	reference, ok := item.(command.Reference)
+	if !ok {
+		return []command.SegmentEntry{item.(command.SegmentEntry)}, nil
+	}
+	items, err := p.manifests.Open(ctx, tp, reference)
+	for i := 0; i < len(items) && err == nil; i++ {
+		var below []command.SegmentEntry
+		below, err = p.entries(ctx, tp, items[i])
+		entries = append(entries, below...)
+	}
+	return entries, err
+}
+
+// lastTail reads the tail of the newest segment of the manifest. One that is damaged is passed over for the one before
+// it: the epochs of that are those of the log up to there, and the damaged segment says what it is to who reads it.
+func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
+	*segment.Tail, error,
+) {
+	for _, item := range slices.Backward(to.Items) {
+		entries, err := p.entries(ctx, tp, item)
+		if manifest.IsCorrupt(err) {
+			to.Damaged = append(to.Damaged, err.Error())
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range slices.Backward(entries) {
+			key := segment.KeyOf(topic.Origins[entry.Origin()], tp, entry).String()
+			tail, err := segment.ReadTail(ctx, p.bucket, key, entry.ObjectBytes, entry.TailBytes)
+			switch {
+			case err == nil:
+				return tail, nil
+			case !isDamage(err):
+				return nil, err
+			}
+			to.Damaged = append(to.Damaged, err.Error())
+		}
+	}
+	return nil, nil
+}
+
+// isDamage tells whether an error says that an object is gone, cut short or not what it was, and so will stay.
+func isDamage(err error) bool {
+	return segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF)
+}

@@ -1,0 +1,41 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// producersOf returns the producer snapshot of a segment, for a partition that is at a leader epoch. Only a restore or
+// a recovery raises the epoch by epochMargin. The segment may then be that of a topic that was added to another
+// cluster, and so may its rewritten copy, which keeps the epoch.
+func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
+	if epoch-tail.LeaderEpoch < epochMargin {
+		return tail.ProducerSnapshot
+	}
+	return WithoutSharedIDs(tail.ProducerSnapshot)
+}
+
+// WithoutSharedIDs removes the producers of range 0 from a snapshot. Another cluster may have given their ids to
+// producers of its own, whose first batches would be acknowledged as retries and not stored. A producer with an open
+// transaction stays, because that must still end, but without the sequences by which a retry is recognized.
+func WithoutSharedIDs(snapshot []byte) []byte {
+	entries, err := storage.ParseProducerSnapshot(snapshot)
+	if err != nil { // there is none
+		return snapshot
+	}
+	shared := func(e storage.SnapshotEntry) bool { return image.ProducerIDRange(e.ProducerID) == 0 }
+	entries = slices.DeleteFunc(entries, func(e storage.SnapshotEntry) bool {
+		return shared(e) && e.TxnFirstOffset < 0
+	})
+	for i := range entries {
+		if shared(entries[i]) {
+			entries[i].LastSequence = record.NoSequence
+		}
+	}
+	return storage.AppendProducerSnapshot(nil, entries)
+}

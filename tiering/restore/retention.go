@@ -1,0 +1,225 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// Target is the node that gets the topics of a plan.
+type Target struct {
+	NodeID string
+	// Layers are its broker settings. New directories have only static ones.
+	Layers settings.BrokerLayers
+	// Existing says that it has a cluster of its own, which keeps its defaults.
+	Existing bool
+}
+
+// Limit is a broker setting that deletes more on the restored node than it did in the lost cluster, or may.
+type Limit struct {
+	Name         string // of the broker setting
+	TopicSetting string // that inherits from it
+	Value        string // on the restored node
+	// Safe is the lost cluster's value if Known, and otherwise one that deletes nothing.
+	Safe  string
+	Known bool
+	// Kept says that the restore sets Safe: on the topics KeptOn or, if there are none, as a dynamic cluster default.
+	Kept   bool
+	KeptOn []string
+	// Expiring are the topics of which retention would remove restored records at once. It is empty if Kept.
+	Expiring []string
+}
+
+const (
+	cleanupPolicy  = "cleanup.policy"
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	unlimited      = "-1"
+)
+
+// ProtectHistory changes the settings of a plan so that no default of the target deletes what the lost cluster kept.
+// It does not override what the target's configuration sets. It returns what the operator must know.
+func (p *Plan) ProtectHistory(target Target, nowMs int64) (limits []Limit) {
+	for _, name := range []string{
+		cleanupPolicy, retentionMs, retentionBytes, "delete.retention.ms", "min.compaction.lag.ms", settings.UndoMs,
+	} {
+		limit, differs := p.compareLimit(target, name)
+		if !differs {
+			continue
+		}
+		_, explicit := defaultOf(target.Layers.Lookup, name)
+		if limit.Known && (!explicit || isDynamic(target.Layers, limit.Name)) {
+			p.keep(target, &limit, p.inheriting(name))
+		}
+		limits = append(limits, limit)
+	}
+	layers := target.Layers
+	if !target.Existing {
+		layers.DynamicDefault = p.Checkpoint.BrokerConfigs
+		layers.Dynamic = p.Checkpoint.SingleBrokerConfigs[target.NodeID]
+	}
+	for i := range limits {
+		limit := &limits[i]
+		if limit.Kept {
+			continue
+		}
+		expiring := slices.DeleteFunc(p.inheriting(limit.TopicSetting), func(topic *Topic) bool {
+			return !topic.expiresBy(limit.TopicSetting, layers.Lookup, nowMs)
+		})
+		if len(expiring) > 0 && isDynamic(target.Layers, limit.Name) { // nobody could change it before the first start
+			p.keep(target, limit, expiring)
+		} else {
+			limit.Expiring = namesOf(expiring)
+		}
+	}
+	return slices.DeleteFunc(limits, func(l Limit) bool { return !l.Known && !l.Kept && len(l.Expiring) == 0 })
+}
+
+// compareLimit reports whether the target's default of a topic setting deletes more than the lost cluster's, or may.
+func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, differs bool) {
+	root := &p.Checkpoint
+	setting, _ := settings.LookupTopic(topicSetting)
+	limit = Limit{Name: setting.Synonyms[0], TopicSetting: topicSetting}
+	old := settings.BrokerLayers{
+		DynamicDefault: root.BrokerConfigs, Dynamic: root.SingleBrokerConfigs[target.NodeID],
+		Static: func(name string) (string, bool) {
+			value, found := root.StaticConfigs[name]
+			return value, found
+		},
+	}
+	if target.Existing && len(p.inheriting(topicSetting)) == 0 || !target.Existing && isDynamic(old, limit.Name) {
+		return limit, false // it has no effect, or it is restored as it was
+	}
+	limit.Value, _ = defaultOf(target.Layers.Lookup, topicSetting)
+	old.Dynamic = nil
+	if limit.Safe, limit.Known = defaultOf(old.Lookup, topicSetting); !limit.Known {
+		limit.Safe = unlimited
+		return limit, topicSetting == retentionMs || topicSetting == retentionBytes
+	}
+	for _, broker := range slices.Sorted(maps.Keys(root.SingleBrokerConfigs)) {
+		value, set := root.SingleBrokerConfigs[broker][limit.Name]
+		published := strings.HasPrefix(broker, "-") // the static settings of a node
+		if set && !published && deletesMore(topicSetting, limit.Safe, value) {
+			limit.Safe = value
+		}
+	}
+	return limit, deletesMore(topicSetting, limit.Value, limit.Safe)
+}
+
+// defaultOf returns the value of a topic setting that a broker's settings give, and whether one of them is set.
+func defaultOf(broker settings.BrokerLookup, topicSetting string) (value string, explicit bool) {
+	setting, _ := settings.LookupTopic(topicSetting)
+	explicit = slices.ContainsFunc(setting.Synonyms, func(name string) bool {
+		_, set := broker(name)
+		return set
+	})
+	if value, _ = broker(setting.Synonyms[0]); topicSetting == retentionMs { // its synonyms have other units
+		config, _ := settings.ResolveTopic(nil, broker) // the values were validated when they were set
+		value = strconv.FormatInt(config.RetentionMs, 10)
+	}
+	return value, explicit
+}
+
+func isDynamic(layers settings.BrokerLayers, name string) bool {
+	_, own := layers.Dynamic[name]
+	_, shared := layers.DynamicDefault[name]
+	return own || shared
+}
+
+// deletesMore reports whether one value of a topic setting removes records that another keeps.
+func deletesMore(topicSetting, value, other string) bool {
+	if topicSetting == cleanupPolicy {
+		return slices.ContainsFunc(settings.ParseList(value), func(policy string) bool {
+			return !slices.Contains(settings.ParseList(other), policy)
+		})
+	}
+	limit, _ := settings.ParseLong(value)
+	otherLimit, _ := settings.ParseLong(other)
+	return limit >= 0 && (otherLimit < 0 || limit < otherLimit)
+}
+
+// inheriting returns the topics that do not set a setting themselves.
+func (p *Plan) inheriting(topicSetting string) (topics []*Topic) {
+	for i := range p.Topics {
+		if _, set := p.Topics[i].Configs[topicSetting]; !set {
+			topics = append(topics, &p.Topics[i])
+		}
+	}
+	return topics
+}
+
+func (p *Plan) keep(target Target, limit *Limit, topics []*Topic) {
+	limit.Kept = true
+	if !target.Existing {
+		p.Checkpoint.BrokerConfigs = with(p.Checkpoint.BrokerConfigs, limit.Name, limit.Safe)
+		return
+	}
+	for _, topic := range topics {
+		topic.Configs = with(topic.Configs, limit.TopicSetting, limit.Safe)
+	}
+	limit.KeptOn = namesOf(topics)
+}
+
+// with returns a copy of some settings that has one more.
+func with(configs map[string]string, name, value string) map[string]string {
+	next := map[string]string{}
+	maps.Copy(next, configs)
+	next[name] = value
+	return next
+}
+
+func namesOf(topics []*Topic) (names []string) {
+	for _, topic := range topics {
+		names = append(names, topic.Name)
+	}
+	return names
+}
+
+// expiresBy reports whether retention would remove restored records of a topic at once, because of a setting.
+func (t *Topic) expiresBy(topicSetting string, broker settings.BrokerLookup, nowMs int64) bool {
+	config, err := settings.ResolveTopic(t.Configs, broker)
+	if err != nil || !config.CleanupDelete || config.Hold {
+		return false
+	}
+	byAge := config.RetentionMs >= 0 && (topicSetting == retentionMs || topicSetting == cleanupPolicy)
+	bySize := config.RetentionBytes >= 0 && (topicSetting == retentionBytes || topicSetting == cleanupPolicy)
+	for i := range t.Partitions {
+		partition := &t.Partitions[i]
+		shown := slices.IndexFunc(partition.Items, func(item command.Item) bool {
+			return item.Summary().EndOffset > partition.ShownStart()
+		})
+		if shown < 0 {
+			continue
+		}
+		first, all := partition.Items[shown].Summary(), command.Summarize(partition.Items[shown:])
+		if at := firstExpiresFrom(first); byAge && at >= 0 && nowMs-at > config.RetentionMs {
+			return true
+		}
+		if bySize && all.DataBytes-config.RetentionBytes >= first.DataBytes/max(first.Segments, 1) {
+			return true
+		}
+	}
+	return false
+}
+
+// firstExpiresFrom returns the time from which retention counts for the first segment of an item, or -1. A sealed part
+// of the manifest is not read for that: its oldest record stands for the segment.
+func firstExpiresFrom(item command.Summary) int64 {
+	written, appended := item.MaxTimestamp, item.LastAppendedAt
+	if item.Level > 0 && max(item.MinTimestamp, item.FirstAppendedAt) >= 0 {
+		written, appended = item.MinTimestamp, item.FirstAppendedAt
+	}
+	return earlierKnown(written, appended)
+}
+
+// earlierKnown returns the earlier of two times, of which a negative one is unknown.
+func earlierKnown(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
