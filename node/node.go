@@ -125,20 +125,6 @@ func Start(ctx context.Context, cfg config.Config, deps Dependencies) (*Node, er
 	return start(ctx, BaseOptions(cfg, deps), deps)
 }
 
-// StartRestored starts a node on directories that a restore has not finished yet. flush returns once a checkpoint in
-// the bucket has everything that the node knows.
-func StartRestored(ctx context.Context, cfg config.Config, deps Dependencies) (
-	n *Node, flush func(context.Context) error, err error,
-) {
-	deps = deps.withDefaults()
-	options := BaseOptions(cfg, deps)
-	options.Restoring = true
-	if n, err = start(ctx, options, deps); err != nil {
-		return nil, nil, err
-	}
-	return n, n.history.checkpoints.Flush, nil
-}
-
 func start(ctx context.Context, options base.Options, deps Dependencies) (*Node, error) {
 	n := &Node{parts: lifecycle.New(deps.Logger)}
 	if err := n.open(ctx, options, deps); err != nil {

@@ -25,6 +25,9 @@ func (n *Node) run() {
 	parts.Run("linked groups", p.linkGroups.Run)
 	parts.Run("transactions", p.coordinators.Transactions.Run)
 	parts.Run("orphaned transactions", p.coordinators.EndOrphans)
+	if b.Restoring { // a restore removes and uploads nothing, and starts the checkpoints last
+		return
+	}
 	parts.Run("tiering", h.tier.Run)
 	parts.Run("verification", func(ctx context.Context) error { h.verifier.Run(ctx); return nil })
 	parts.Run("checkpoints", func(ctx context.Context) error {
@@ -38,20 +41,16 @@ func (n *Node) run() {
 	})
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
-	if !b.Restoring {
-		parts.Run("erasures", p.eraser.Run)
-		parts.Run("lost markers", func(ctx context.Context) error {
-			return p.coordinators.ReplaceLostMarkers(ctx, h.rewriter.WasCommitted)
-		})
-	}
+	parts.Run("erasures", p.eraser.Run)
+	parts.Run("lost markers", func(ctx context.Context) error {
+		return p.coordinators.ReplaceLostMarkers(ctx, h.rewriter.WasCommitted)
+	})
 	parts.Run("health", p.reports.watch.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)
-	if !b.Restoring {
-		parts.Run("other clusters", p.reports.occupants.Run)
-		parts.Run("attachments", h.attachments.Run)
-		parts.Run("link copies", p.copier.Run)
-	}
-	if b.Config.JoinsVoters() && !b.Restoring {
+	parts.Run("other clusters", p.reports.occupants.Run)
+	parts.Run("attachments", h.attachments.Run)
+	parts.Run("link copies", p.copier.Run)
+	if b.Config.JoinsVoters() {
 		parts.Run("auto-join", func(ctx context.Context) error { return autoJoin(ctx, b) })
 	}
 }

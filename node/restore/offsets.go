@@ -38,7 +38,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 	cfg.HTTPListener, cfg.HTTPAccess = "localhost:9644", config.HTTPAccess{}
 	cfg.RegistryListener = ""
 	cfg.Authorization.Enabled = false // nobody else reaches this network
-	n, flush, err := node.StartRestored(ctx, cfg, deps)
+	n, err := node.StartRestored(ctx, cfg, deps)
 	if err != nil {
 		return fmt.Errorf("start the restored node: %w", err)
 	}
@@ -52,7 +52,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := flush(ctx); err != nil {
+	if err := node.CheckpointRestored(ctx, n); err != nil {
 		return fmt.Errorf("write the first checkpoint of the restored cluster: %w", err)
 	}
 	return nil
