@@ -36,11 +36,15 @@ type (
 	RestoredPartition = restore.RestoredPartition
 	// RestoreClamp is a committed offset that the restore moved back.
 	RestoreClamp = restore.RestoreClamp
+	// RestoreRange is a range of lost offsets, from Start (inclusive) to End (exclusive).
+	RestoreRange = restore.RestoreRange
+	// RestoreLimit is a setting that deletes more on the restored node than it did in the old cluster, or may.
+	RestoreLimit = restore.RestoreLimit
 )
 
 // Restore creates a node's directories from the bucket alone. A node started on them forms a new cluster, which takes
 // ownership of the old cluster's objects. Directories that contain data are rejected, except when individual topics are
-// restored: these are added to a stopped node. To retry an interrupted restore, call Restore again.
+// restored: these are added to a stopped node. To finish an interrupted restore, call Restore again.
 func Restore(ctx context.Context, cfg Config, deps Dependencies, options RestoreOptions) (*RestoreReport, error) {
 	return restore.Restore(ctx, cfg, deps, options)
 }

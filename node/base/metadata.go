@@ -278,8 +278,7 @@ func (m *Metadata) newClusterID() (kafka.UUID, error) {
 		case err != nil:
 			return kafka.UUID{}, err
 		}
-		return kafka.UUID{}, fmt.Errorf("%s belongs to cluster %s, whose metadata is not in %s: point metadata.log.dir to "+
-			"that metadata, or move the directory away to create a new cluster", dir, meta.ClusterID, m.Config.MetadataDir)
+		return kafka.UUID{}, LostMetadata(dir, meta.ClusterID, m.Config.MetadataDir)
 	}
 	if !m.NewCluster.IsZero() {
 		return m.NewCluster, nil

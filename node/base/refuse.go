@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/node/config"
 )
@@ -42,8 +44,7 @@ func (o Options) refuse() error {
 	if err != nil || mark == nil {
 		return err
 	}
-	return fmt.Errorf("a restore into %s was interrupted: run the same `firn restore` again, or remove the directory",
-		o.Config.MetadataDir)
+	return mark.Interrupted(o.Config.MetadataDir)
 }
 
 // refuseKafkaData stops the start before anything is written to a directory of Apache Kafka. A directory that cannot be
@@ -76,24 +77,60 @@ func (o Options) refuseKafkaData() error {
 type RestoreMark struct {
 	Cluster   string `json:"cluster"`
 	Successor string `json:"successor"`
+	// Topics are those that are being added to an existing node. There are none if the restore makes the directories.
+	Topics []string `json:"topics,omitempty"`
 }
 
-// RestoreMarkName is the file of a RestoreMark.
-const RestoreMarkName = "restore-unfinished.json"
+// The files of a RestoreMark. Added topics have their own, because an older release empties the directories of the
+// first.
+const (
+	RestoreMarkName      = "restore-unfinished.json"
+	RestoreTopicMarkName = "restore-topics-unfinished.json"
+)
+
+// Path returns the mark's file in a metadata directory.
+func (m *RestoreMark) Path(dir string) string {
+	if len(m.Topics) > 0 {
+		return path.Join(dir, RestoreTopicMarkName)
+	}
+	return path.Join(dir, RestoreMarkName)
+}
+
+// Interrupted returns the error that says how to finish the restore.
+func (m *RestoreMark) Interrupted(dir string) error {
+	if len(m.Topics) == 0 {
+		return fmt.Errorf("a restore into %s was interrupted: run the same `firn restore` again, or, if it has "+
+			"finished on another node, empty this node's metadata and log directories", dir)
+	}
+	return fmt.Errorf("a restore of topics into this node was interrupted: finish it with `firn restore --cluster %s "+
+		"--topic %s` and this node's settings; only if that is impossible, delete %s, and those topics may lack "+
+		"partitions and committed offsets", m.Cluster, strings.Join(m.Topics, " --topic "), m.Path(dir))
+}
 
 // ReadRestoreMark reads the mark in a metadata directory; nil if there is none.
 func ReadRestoreMark(fsys vfs.FS, dir string) (*RestoreMark, error) {
-	name := path.Join(dir, RestoreMarkName)
-	data, err := vfs.ReadFile(fsys, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	for _, name := range []string{path.Join(dir, RestoreMarkName), path.Join(dir, RestoreTopicMarkName)} {
+		data, err := vfs.ReadFile(fsys, name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		mark := &RestoreMark{}
+		if err == nil {
+			err = json.Unmarshal(data, mark)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		return mark, nil
 	}
-	mark := &RestoreMark{}
-	if err == nil {
-		err = json.Unmarshal(data, mark)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return mark, nil
+	return nil, nil
+}
+
+// LostMetadata returns the error for a log directory of a cluster whose metadata the node does not have.
+func LostMetadata(logDir string, cluster kafka.UUID, metadataDir string) error {
+	return fmt.Errorf("%s belongs to cluster %s, whose metadata is not in %s: point metadata.log.dir to that "+
+		"metadata, or start this node with the settings of that cluster if its other nodes have survived; if all "+
+		"metadata is lost, move this node's log and metadata directories away and run `firn restore --cluster %s`; "+
+		"keep those logs, because only they have the records that were not uploaded, which `firn log dump "+
+		"--records` prints", logDir, cluster, metadataDir, cluster.Hex())
 }

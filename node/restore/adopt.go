@@ -127,7 +127,7 @@ func (r *restoration) checkOwnBucket(ctx context.Context, b *base.Base) error {
 
 // discardAttempt gives up what an interrupted restore has written under the id that this one uses again.
 func (r *restoration) discardAttempt(ctx context.Context, b *base.Base) error {
-	if r.unfinished == nil {
+	if r.unfinished == nil || r.existing {
 		return nil
 	}
 	adoption, err := owner.PlanAdoption(ctx, r.bucket, b.Meta)

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
+	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
@@ -18,7 +17,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/tiering/checkpoint"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
@@ -69,6 +67,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	for _, step := range []func() error{
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
+		func() error { return r.markTopics() },
 		func() error { return r.discardAttempt(ctx, b) },
 	} {
 		if err := step(); err != nil {
@@ -78,6 +77,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := b.Register(ctx, nil); err != nil {
 		return err
 	}
+	r.fitPlan(b)
 	if err := r.restoreSettings(ctx, b); err != nil {
 		return err
 	}
@@ -101,7 +101,35 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.restoreLinks(ctx, b); err != nil {
 		return err
 	}
+	r.plan.Erasures = slices.DeleteFunc(r.plan.Erasures, func(e *image.Erasure) bool {
+		_, added := b.Meta.Image().Erasure(e.ID) // by an interrupted restore
+		return added
+	})
 	return r.restoreErasures(ctx, b)
+}
+
+// fitPlan gives the plan the ceilings and settings that the target needs. A dry run has no base, and takes an existing
+// node for one at the old cluster's feature level, without dynamic settings.
+func (r *restoration) fitPlan(b *base.Base) {
+	cfg := &r.files.Config
+	target := plan.Target{
+		NodeID: strconv.Itoa(int(cfg.NodeID)), Layers: settings.BrokerLayers{Static: cfg.Settings.Lookup},
+		Existing: r.addsTopics(),
+	}
+	level, known := r.levels()
+	level = min(level, known)
+	if r.existing && b != nil {
+		level, target.Layers = b.Meta.Image().FeatureLevel(command.Feature), b.Layers(b.Meta.Image())
+	}
+	switch {
+	case r.options.ReuseOffsets || breakage.RestoreReusesOffsets:
+		r.reuse = ReuseRequested
+	case level < command.Level9:
+		r.reuse = ReuseBelowLevel
+	default:
+		r.plan.SetCeilings()
+	}
+	r.limits = r.plan.ProtectHistory(target, r.files.Now().UnixMilli())
 }
 
 // checkTarget tells whether the cluster in the directories can take what is to come.
@@ -116,9 +144,15 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		if err := checkDetached(img, append([]kafka.UUID{r.plan.Cluster}, topic.Origins...)); err != nil {
 			return err
 		}
-		if _, exists := img.Topic(topic.Name); exists {
-			return fmt.Errorf("topic %s already exists on this node: delete it first, or restore into other directories",
-				topic.Name)
+		switch own, exists := img.Heading(topic.Name); {
+		case r.unfinished != nil && slices.Contains(r.unfinished.Topics, topic.Name):
+			continue // the node has not run since these checks passed
+		case exists && own.ID == topic.ID:
+			return fmt.Errorf("topic %s already exists on this node, where an earlier restore has added it: start the "+
+				"node with `firn serve`, or leave out this topic", topic.Name)
+		case exists:
+			return fmt.Errorf("another topic named %s already exists on this node: restore into other directories, or "+
+				"start the node and delete that topic if you do not need its records", topic.Name)
 		}
 		if _, exists := img.TopicByID(topic.ID); exists {
 			return fmt.Errorf("topic %s already exists on this node under another name", topic.Name)
@@ -130,37 +164,6 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		}
 	}
 	return nil
-}
-
-// maxPlans bounds how often the plan is made anew because the old cluster, which ought to be dead, goes on writing.
-const maxPlans = 3
-
-// claim takes over the old cluster's part of the bucket, and makes the plan anew if it has written since: what it wrote
-// last is what counts, and from here on it writes no further checkpoint.
-func (r *restoration) claim(ctx context.Context) error {
-	bucket, now := r.bucket, time.Now()
-	owns, err := plan.Succession{Into: r.cluster, TakeOver: r.options.TakeOver}.Check(ctx, bucket, r.plan)
-	switch {
-	case err != nil || owns:
-	case r.options.TakeOver.IsZero():
-		err = checkpoint.Take(ctx, bucket, r.plan.Cluster, r.cluster, now)
-	default:
-		err = checkpoint.Replace(ctx, bucket, r.plan.Cluster, r.options.TakeOver, r.cluster, now)
-	}
-	if err != nil {
-		return err
-	}
-	r.options.Cluster = r.plan.Cluster // it has an owner now, and so would not be found without being named
-	for range maxPlans {
-		newest, err := checkpoint.NewestKey(ctx, bucket, r.plan.Cluster)
-		if err != nil || newest == r.plan.NewestKey {
-			return err
-		}
-		if err := r.makePlan(ctx); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
 }
 
 // levels returns the feature level of the old cluster, and the highest one that this program offers.
@@ -204,116 +207,4 @@ func (r *restoration) checkLevel(target *image.Image) error {
 			target.FeatureLevel(command.Feature), command.RaiseCommand(command.Level3))
 	}
 	return nil
-}
-
-// maxRestored is how many partitions one command restores: with a full manifest each has a dozen kilobytes.
-const maxRestored = 256
-
-// restoreTopic makes the logs of a topic and then the topic: logs without a topic are put aside by the next start,
-// while a topic without its logs would get new ones that know nothing of what came before.
-func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
-	if !breakage.RegistryNoIDGap {
-		topic.Configs = settings.SkipRegistryIDs(topic.Configs)
-	}
-	if !topic.Tiered {
-		return r.createTopic(ctx, b, topic)
-	}
-	if link := r.plan.TopicLinks[topic.ID]; r.existing && (link == nil || link.Is(image.LinkOpen)) {
-		for i := range topic.Partitions {
-			topic.Partitions[i].Producers = withoutSharedIDs(topic.Partitions[i].Producers)
-		}
-	}
-	directories := b.ServingDirectories()
-	config := b.LogConfig(b.Meta.Image(), &image.Topic{Name: topic.Name, Configs: topic.Configs})
-	for first := 0; first < len(topic.Partitions); first += maxRestored {
-		part := command.RestoredTopic{
-			ID: topic.ID, Name: topic.Name, Configs: topic.Configs, First: int32(first),
-			Origins: append(slices.Clone(topic.Origins), r.cluster), ReplicationFactor: wantedReplicas(topic),
-		}
-		var logs []storage.NewLog
-		for i := first; i < min(first+maxRestored, len(topic.Partitions)); i++ {
-			directory := directories[i%len(directories)]
-			part.Partitions = append(part.Partitions, restoredPartition(b.Config.NodeID, directory, &topic.Partitions[i]))
-			if part.Partitions[i-first].Tiered {
-				logs = append(logs, restoredLog(topic, int32(i), config, directory))
-			}
-		}
-		for _, created := range b.Logs.CreateAll(logs) {
-			if created.Err != nil {
-				return created.Err
-			}
-		}
-		if err := restoreTopics(ctx, b, part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// withoutSharedIDs removes the producers of range 0 from a snapshot. The node may have given their ids to producers of
-// its own, whose first batches would be acknowledged as retries and not stored. An open transaction must still end.
-func withoutSharedIDs(snapshot []byte) []byte {
-	entries, err := storage.ParseProducerSnapshot(snapshot)
-	if err != nil { // there is none
-		return snapshot
-	}
-	return storage.AppendProducerSnapshot(nil, slices.DeleteFunc(entries, func(e storage.SnapshotEntry) bool {
-		return image.ProducerIDRange(e.ProducerID) == 0 && e.TxnFirstOffset < 0
-	}))
-}
-
-// wantedReplicas is how many replicas a topic ought to have, if those are more than the one that it gets here.
-func wantedReplicas(topic *plan.Topic) int16 {
-	if topic.ReplicationFactor > 1 {
-		return topic.ReplicationFactor
-	}
-	return 0
-}
-
-func restoreTopics(ctx context.Context, b *base.Base, topic command.RestoredTopic) error {
-	result, err := b.Meta.Propose(ctx, command.RestoreTopics{Topics: []command.RestoredTopic{topic}})
-	if err != nil {
-		return err
-	}
-	return result.([]command.TopicResult)[0].Err
-}
-
-func restoredPartition(broker kafka.BrokerID, directory kafka.UUID, from *plan.Partition) command.RestoredPartition {
-	return command.RestoredPartition{
-		Replicas: []kafka.BrokerID{broker}, Directories: []kafka.UUID{directory}, LeaderEpoch: from.LeaderEpoch,
-		Tiered: from.Tiered, Start: from.Start, End: from.End, Version: from.Version,
-		Bytes: from.Bytes, Segments: from.Segments, Items: from.Items, Undo: command.Undo(from.Undo),
-	}
-}
-
-func restoredLog(topic *plan.Topic, index int32, config storage.Config, directory kafka.UUID) storage.NewLog {
-	from := &topic.Partitions[index]
-	restored := &storage.RestoredLog{
-		Remote:    storage.RemoteRange{StartOffset: from.Start, EndOffset: from.End},
-		Epochs:    from.Epochs,
-		Producers: from.Producers,
-	}
-	return storage.NewLog{
-		TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: index}, TopicID: topic.ID, Config: config,
-		Directory: directory, Restored: restored,
-	}
-}
-
-// createTopic makes a topic that had nothing in the bucket: with its settings, and anew, as another topic of that name.
-func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
-	directories := b.ServingDirectories()
-	created := command.NewTopic{
-		ID: r.newTopicID(topic.ID), Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
-	}
-	for i := range topic.Partitions {
-		created.Partitions = append(created.Partitions, command.NewPartition{
-			Replicas:    []kafka.BrokerID{b.Config.NodeID},
-			Directories: []kafka.UUID{directories[i%len(directories)]},
-		})
-	}
-	result, err := b.Meta.Propose(ctx, command.CreateTopics{Topics: []command.NewTopic{created}})
-	if err != nil {
-		return err
-	}
-	return result.([]command.TopicResult)[0].Err
 }

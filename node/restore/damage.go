@@ -7,7 +7,7 @@ import (
 )
 
 // checkDamage rejects a plan that lacks records because objects are missing or corrupt. They can be repaired only
-// before the restored cluster reuses their offsets.
+// before the restored cluster continues the log without them.
 func checkDamage(planned *plan.Plan) error {
 	count, first := 0, ""
 	for i := range planned.Topics {

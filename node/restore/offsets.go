@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -94,6 +95,9 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+			if err != nil && !isRejection(err) {
+				return fmt.Errorf("restore the committed offsets of group %s: %w", one.Name, err)
+			}
 			if err != nil { // such as a group that has members, of a node that was only added to
 				mu.Lock()
 				defer mu.Unlock()
@@ -105,13 +109,14 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 	return group.Wait()
 }
 
-// newTopicID returns the id of a topic that comes back empty, and remembers it for the share groups.
-func (r *restoration) newTopicID(old kafka.TopicID) kafka.TopicID {
-	if r.newIDs == nil {
-		r.newIDs = map[kafka.TopicID]kafka.TopicID{}
+// isRejection reports whether the coordinator would reject a commit again. After any other error, such as that of a
+// failing disk, the restore is not finished.
+func isRejection(err error) bool {
+	code := kafka.CodeOf(err)
+	if response, ok := errors.AsType[*kerr.Error](err); ok {
+		code = kafka.Errno(response.Code)
 	}
-	r.newIDs[old] = kafka.NewUUID()
-	return r.newIDs[old]
+	return code == kafka.UnknownTopicOrPartition || code != kafka.UnknownServerError && !code.Retriable()
 }
 
 // restoreShares stores the states of a share group. No request can carry them, so only the wait for the coordinator

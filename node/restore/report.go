@@ -37,6 +37,45 @@ type RestoreReport struct {
 
 	// DeletedTopics stay deleted, and can be brought back in the restored cluster.
 	DeletedTopics []RestoredTopic `json:"deleted_topics"`
+
+	// OffsetsReused says why new records get the offsets of lost ones: "requested", or "feature_level" below level 9.
+	// It is "" if they do not.
+	OffsetsReused string `json:"offsets_reused"`
+	// Limits are the settings that delete more on the restored node than they did in the old cluster, or may.
+	Limits []RestoreLimit `json:"limits"`
+	// AddedToNode says that the topics are added to an existing cluster, and OtherNodes that the node's settings name
+	// others, which join the restored cluster.
+	AddedToNode bool `json:"added_to_node"`
+	OtherNodes  bool `json:"other_nodes"`
+	// RestoredBefore says that the old cluster was itself created by a restore, and has uploaded nothing since.
+	RestoredBefore bool `json:"restored_before"`
+}
+
+// The values of RestoreReport.OffsetsReused.
+const (
+	ReuseRequested  = "requested"
+	ReuseBelowLevel = "feature_level"
+)
+
+// RestoreLimit is a broker setting that deletes records.
+type RestoreLimit struct {
+	Name         string `json:"name"`
+	TopicSetting string `json:"topic_setting"` // that inherits from it
+	Value        string `json:"value"`         // on the restored node
+	// Safe is the old cluster's value if Known, and otherwise one that deletes nothing.
+	Safe  string `json:"safe_value"`
+	Known bool   `json:"known"`
+	// Kept says that the restore sets Safe: on the topics KeptOn or, if there are none, as a dynamic cluster default.
+	Kept   bool     `json:"kept"`
+	KeptOn []string `json:"kept_on_topics"`
+	// Expiring are the topics of which retention removes restored records, unless Safe is set before the first start.
+	Expiring []string `json:"expiring_topics"`
+}
+
+// RestoreRange is the offsets from Start (inclusive) to End (exclusive).
+type RestoreRange struct {
+	Start int64 `json:"start_offset"`
+	End   int64 `json:"end_offset"`
 }
 
 // RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.
@@ -60,7 +99,12 @@ type RestoredPartition struct {
 	Bytes         int64    `json:"bytes"`
 	LeaderEpoch   int32    `json:"leader_epoch"`
 	Damaged       []string `json:"damaged_objects"`
-	CompleteUntil string   `json:"complete_until"` // later records, if there were any, are lost; "": none comes back
+	CompleteUntil string   `json:"complete_until"` // later records, if there were any, are lost; "": no such time
+	// Lost are the offsets that are known to be lost. Records after ReportedAt, the time of the partition's last
+	// report, may be lost too. Without a report it is "", and the loss is unknown.
+	Lost       []RestoreRange `json:"lost"`
+	ReportedAt string         `json:"reported_at"`
+	NextOffset int64          `json:"next_offset"` // of the first new record
 }
 
 // RestoreClamp is a committed offset that is moved back: what comes back ends before it, or groups are rewound.
@@ -72,6 +116,22 @@ type RestoreClamp struct {
 	Restored  int64  `json:"restored_offset"`
 }
 
+func (r *restoration) report() *RestoreReport {
+	report := newReport(r.plan)
+	r.reportAccess(report)
+	report.DryRun, report.GroupsRewound = r.options.DryRun, r.options.RewindGroups
+	report.NotCommitted, report.OffsetsReused = r.notCommitted, r.reuse
+	report.AddedToNode, report.OtherNodes = r.addsTopics(), !r.addsTopics() && !r.files.Config.Alone()
+	for _, limit := range r.limits {
+		limit.KeptOn, limit.Expiring = append([]string{}, limit.KeptOn...), append([]string{}, limit.Expiring...)
+		report.Limits = append(report.Limits, RestoreLimit(limit))
+	}
+	if !r.options.DryRun {
+		report.Cluster = r.cluster.Hex()
+	}
+	return report
+}
+
 func newReport(from *plan.Plan) *RestoreReport {
 	report := &RestoreReport{
 		From: from.Cluster.Hex(), Checkpoint: from.Checkpoint.Index,
@@ -79,7 +139,7 @@ func newReport(from *plan.Plan) *RestoreReport {
 		Damaged:      from.Damaged, Topics: []RestoredTopic{}, Clamps: []RestoreClamp{}, NotCommitted: []string{},
 		Groups: len(from.Groups), NextProducerID: from.NextProducerID,
 		CompleteUntil: timeText(from.CompleteUntil), RewoundTo: timeText(from.RewoundAt), Rewinds: []RestoreClamp{},
-		DeletedTopics: []RestoredTopic{},
+		DeletedTopics: []RestoredTopic{}, Limits: []RestoreLimit{}, RestoredBefore: from.RepeatsRestore(),
 	}
 	if report.Damaged == nil {
 		report.Damaged = []string{}
@@ -124,10 +184,15 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 		if damaged == nil {
 			damaged = []string{}
 		}
+		lost := []RestoreRange{}
+		for _, offsets := range p.Unrestored() {
+			lost = append(lost, RestoreRange(offsets))
+		}
 		restored.Partitions = append(restored.Partitions, RestoredPartition{
 			Partition: int32(i), Start: p.ShownStart(), End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
 			Found: p.Found, Bytes: p.Bytes, LeaderEpoch: int32(p.LeaderEpoch), Damaged: damaged,
-			CompleteUntil: timeText(p.CompleteUntil),
+			CompleteUntil: timeText(p.CompleteUntil), Lost: lost, ReportedAt: timeText(p.Watermark.ReportedAt),
+			NextOffset: max(p.End, p.Ceiling),
 		})
 	}
 	return restored

@@ -1,0 +1,146 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node/base"
+	plan "github.com/firnlog/firn/tiering/restore"
+)
+
+// maxRestored is how many partitions one command restores: with a full manifest each has a dozen kilobytes.
+const maxRestored = 256
+
+// restoreTopic makes the logs of a topic and then the topic: logs without a topic are put aside by the next start,
+// while a topic without its logs would get new ones that know nothing of what came before.
+func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
+	if !breakage.RegistryNoIDGap {
+		topic.Configs = settings.SkipRegistryIDs(topic.Configs)
+	}
+	if !topic.Tiered {
+		return r.createTopic(ctx, b, topic)
+	}
+	done, err := resumeTopic(b.Meta.Image(), topic)
+	if err != nil {
+		return err
+	}
+	if r.existing {
+		for i := range topic.Partitions {
+			topic.Partitions[i].Producers = plan.WithoutSharedIDs(topic.Partitions[i].Producers)
+		}
+	}
+	directories := b.ServingDirectories()
+	config := b.LogConfig(b.Meta.Image(), &image.Topic{Name: topic.Name, Configs: topic.Configs})
+	for first := done; first < len(topic.Partitions); first += maxRestored {
+		part := command.RestoredTopic{
+			ID: topic.ID, Name: topic.Name, Configs: topic.Configs, First: int32(first),
+			Origins: append(slices.Clone(topic.Origins), r.cluster), ReplicationFactor: wantedReplicas(topic),
+		}
+		var logs []storage.NewLog
+		for i := first; i < min(first+maxRestored, len(topic.Partitions)); i++ {
+			directory := directories[i%len(directories)]
+			part.Partitions = append(part.Partitions, restoredPartition(b.Config.NodeID, directory, &topic.Partitions[i]))
+			if part.Partitions[i-first].Tiered {
+				logs = append(logs, restoredLog(topic, int32(i), config, directory))
+			}
+		}
+		for _, created := range b.Logs.CreateAll(logs) {
+			if created.Err != nil {
+				return created.Err
+			}
+		}
+		if err := restoreTopics(ctx, b, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resumeTopic returns how many partitions of a topic an interrupted restore has added, and takes their state into the
+// plan: the old cluster may have uploaded more since, and the options may differ.
+func resumeTopic(img *image.Image, topic *plan.Topic) (int, error) {
+	added, found := img.Topic(topic.Name)
+	if !found {
+		return 0, nil
+	}
+	if added.ID != topic.ID {
+		return 0, fmt.Errorf("the old cluster has replaced it since the interrupted restore: stop that cluster, and "+
+			"delete %s in the metadata directory to continue with the earlier topic", base.RestoreTopicMarkName)
+	}
+	for i := range min(len(added.Partitions), len(topic.Partitions)) {
+		if tier, p := added.Partitions[i].Tier, &topic.Partitions[i]; tier != nil {
+			p.Start, p.End, p.Ceiling = tier.Start, tier.End, tier.Ceiling
+			p.Segments, p.Bytes = tier.Segments, tier.Bytes
+		}
+	}
+	return len(added.Partitions), nil
+}
+
+// wantedReplicas is how many replicas a topic ought to have, if those are more than the one that it gets here.
+func wantedReplicas(topic *plan.Topic) int16 {
+	if topic.ReplicationFactor > 1 {
+		return topic.ReplicationFactor
+	}
+	return 0
+}
+
+func restoreTopics(ctx context.Context, b *base.Base, topic command.RestoredTopic) error {
+	result, err := b.Meta.Propose(ctx, command.RestoreTopics{Topics: []command.RestoredTopic{topic}})
+	if err != nil {
+		return err
+	}
+	return result.([]command.TopicResult)[0].Err
+}
+
+func restoredPartition(broker kafka.BrokerID, directory kafka.UUID, from *plan.Partition) command.RestoredPartition {
+	return command.RestoredPartition{
+		Replicas: []kafka.BrokerID{broker}, Directories: []kafka.UUID{directory}, LeaderEpoch: from.LeaderEpoch,
+		Tiered: from.Tiered, Start: from.Start, End: from.End, Version: from.Version,
+		Bytes: from.Bytes, Segments: from.Segments, Items: from.Items, Undo: command.Undo(from.Undo),
+		Ceiling: from.Ceiling,
+	}
+}
+
+func restoredLog(topic *plan.Topic, index int32, config storage.Config, directory kafka.UUID) storage.NewLog {
+	from := &topic.Partitions[index]
+	restored := &storage.RestoredLog{
+		Remote:    storage.RemoteRange{StartOffset: from.Start, EndOffset: from.End},
+		Epochs:    from.Epochs,
+		Producers: from.Producers,
+	}
+	return storage.NewLog{
+		TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: index}, TopicID: topic.ID, Config: config,
+		Directory: directory, Restored: restored,
+	}
+}
+
+// createTopic makes a topic that had nothing in the bucket: with its settings, and anew, as another topic of that name.
+func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
+	if added, found := b.Meta.Image().Heading(topic.Name); found { // by an interrupted restore
+		r.newIDs[topic.ID] = added.ID
+		return nil
+	}
+	r.newIDs[topic.ID] = kafka.NewUUID()
+	directories := b.ServingDirectories()
+	created := command.NewTopic{
+		ID: r.newIDs[topic.ID], Name: topic.Name, Configs: topic.Configs, ReplicationFactor: wantedReplicas(topic),
+	}
+	for i := range topic.Partitions {
+		created.Partitions = append(created.Partitions, command.NewPartition{
+			Replicas:    []kafka.BrokerID{b.Config.NodeID},
+			Directories: []kafka.UUID{directories[i%len(directories)]},
+		})
+	}
+	result, err := b.Meta.Propose(ctx, command.CreateTopics{Topics: []command.NewTopic{created}})
+	if err != nil {
+		return err
+	}
+	return result.([]command.TopicResult)[0].Err
+}
