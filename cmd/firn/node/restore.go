@@ -1,13 +1,9 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,6 +26,7 @@ type restoreFlags struct {
 	takeOver string
 	rewind   string
 	damaged  bool
+	reuse    bool
 }
 
 // RestoreCommand is `firn restore`.
@@ -42,8 +39,11 @@ func RestoreCommand() *cobra.Command {
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
 			"cluster's objects. Make sure that the old cluster is permanently stopped.\n\n" +
 			"Directories that contain data are rejected, except with --topic, which adds topics to a stopped\n" +
-			"node. Records that were not uploaded are lost. A committed offset beyond the uploaded records is\n" +
-			"moved back and listed. Topics without remote.storage.enable are restored empty.\n\n" +
+			"node. Restore a cluster on one node only; the others join it with empty directories. If the\n" +
+			"restore is interrupted, run the same command again.\n\n" +
+			"Records that were not uploaded are lost. From feature level 9 the report lists their offsets, and\n" +
+			"new records get higher ones. A committed offset beyond the uploaded records is moved back and\n" +
+			"listed. Topics without remote.storage.enable are restored empty.\n\n" +
 			"Partitions end at different times, so a transaction may be restored partially, and a group may be\n" +
 			"ahead of the results that it wrote. With --rewind-groups, groups process those records again.",
 		Example: "  firn restore --store 's3://bucket/prefix' --dry-run\n" +
@@ -62,6 +62,8 @@ func RestoreCommand() *cobra.Command {
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
 		"restore although segments are missing or corrupt, without their records")
+	cmd.Flags().BoolVar(&flags.reuse, "reuse-offsets", false,
+		"give new records the offsets of lost ones; a reader that has stored such an offset skips records")
 	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",
 		"restore committed offsets as of `TIME`: RFC 3339, or complete for the time up to which every partition is complete")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*restoreResult, error) {
@@ -94,7 +96,7 @@ func (r *restoreResult) damage() error {
 }
 
 func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOptions, error) {
-	options := firn.RestoreOptions{Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged}
+	options := firn.RestoreOptions{Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged, ReuseOffsets: f.reuse}
 	for _, flag := range []struct {
 		name, value string
 		to          *kafka.UUID
@@ -120,136 +122,4 @@ func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOption
 	}
 	cfg, err := f.node.load()
 	return cfg, options, err
-}
-
-func (r *restoreResult) WriteText(w io.Writer) error {
-	verb := "Restored"
-	if r.DryRun {
-		verb = "Would restore"
-	}
-	fmt.Fprintf(w, "%s %s of cluster %s, from the checkpoint of %s (index %d) and the segments uploaded since.\n", verb,
-		cli.Counted(len(r.Topics), "topic"), r.From, r.CheckpointAt, r.Checkpoint)
-	for _, damaged := range r.Damaged {
-		fmt.Fprintf(w, "Skipped a newer checkpoint: %s.\n", damaged)
-	}
-	fmt.Fprintln(w)
-	header := []string{"TOPIC", "PARTITION", "OFFSETS", "SEGMENTS", "BYTES", "NEWER THAN CHECKPOINT", "COMPLETE UNTIL"}
-	if err := cli.Table(w, header, r.partitionRows()); err != nil {
-		return err
-	}
-	for _, topic := range r.Topics {
-		if topic.TieredAgain {
-			fmt.Fprintf(w, "Tiered storage was being disabled for topic %s. The restore enables it again, because the bucket "+
-				"has the only copy.\n", topic.Name)
-		}
-	}
-	r.writeDeleted(w)
-	r.writeDamage(w)
-	r.writeCompleteness(w)
-	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
-	if r.ACLs+r.Credentials+r.Quotas > 0 {
-		fmt.Fprintf(w, "%s, %s, %s. ACLs and credentials take effect only with the security settings of the old cluster.\n",
-			cli.Counted(r.ACLs, "ACL"), cli.Counted(r.Credentials, "SCRAM credential"), cli.Counted(r.Quotas, "quota"))
-	}
-	if r.ACLsLeftOut > 0 {
-		fmt.Fprintf(w, "Not restored: %s of the old cluster. This node's ACLs apply to the added topics.\n",
-			cli.Counted(r.ACLsLeftOut, "ACL"))
-	}
-	if len(r.Clamps) > 0 {
-		fmt.Fprintf(w, "%s beyond the end of the restored records:\n", cli.Counted(len(r.Clamps), "offset"))
-		if err := writeMovedOffsets(w, r.Clamps); err != nil {
-			return err
-		}
-	}
-	if err := r.writeRewinds(w); err != nil {
-		return err
-	}
-	for _, refused := range r.NotCommitted {
-		fmt.Fprintf(w, "Not committed: %s.\n", refused)
-	}
-	fmt.Fprintln(w, "\nA restore, even of one topic, takes over the whole old cluster: if that still runs, it stops "+
-		"uploading.")
-	if !r.DryRun {
-		fmt.Fprintf(w, "\nCreated cluster %s in %.1f s: start it with `firn serve` and the same settings.\n",
-			r.Cluster, r.Seconds)
-	}
-	return nil
-}
-
-func (r *restoreResult) partitionRows() [][]string {
-	var rows [][]string
-	for _, topic := range r.Topics {
-		for _, p := range topic.Partitions {
-			offsets := fmt.Sprintf("%d–%d", p.Start, p.End)
-			switch {
-			case !topic.Tiered:
-				offsets = "not in the bucket"
-			case p.Start == p.End:
-				offsets = fmt.Sprintf("none, starts at %d", p.End)
-			}
-			rows = append(rows, []string{topic.Name, strconv.Itoa(int(p.Partition)), offsets, cli.Decimal(p.Segments),
-				cli.ByteSize(p.Bytes), strconv.Itoa(p.Found), cmp.Or(p.CompleteUntil, "-")})
-		}
-	}
-	return rows
-}
-
-func (r *restoreResult) writeDeleted(w io.Writer) {
-	for _, topic := range r.DeletedTopics {
-		bytes := int64(0)
-		for _, p := range topic.Partitions {
-			bytes += p.Bytes
-		}
-		fmt.Fprintf(w, "Topic %s with id %s (%s) stays deleted; `firn undo topic` brings it back.\n", topic.Name, topic.ID,
-			cli.ByteSize(bytes))
-	}
-}
-
-func (r *restoreResult) writeDamage(w io.Writer) {
-	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
-		for _, p := range topic.Partitions {
-			if len(p.Damaged) > 0 {
-				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, strings.Join(p.Damaged, "; "))
-			}
-		}
-	}
-}
-
-func (r *restoreResult) writeCompleteness(w io.Writer) {
-	if r.CompleteUntil == "" {
-		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
-			"in the bucket.")
-	} else {
-		fmt.Fprintf(w, "\nEvery tiered partition is complete until %s.\n", r.CompleteUntil)
-	}
-	fmt.Fprintln(w, "Partitions end at different times, so a transaction may be restored partially.")
-}
-
-func (r *restoreResult) writeRewinds(w io.Writer) error {
-	if !r.GroupsRewound {
-		if r.Offsets > 0 {
-			fmt.Fprintln(w, "WARNING: groups may be ahead of the results that they wrote, and will not process those records\n"+
-				"again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions\n"+
-				"that end earlier were idle.")
-		}
-		return nil
-	}
-	target := "the checkpoint of " + r.RewoundTo
-	if r.RewoundTo == "" {
-		target = "the log start, because no checkpoint is old enough"
-	}
-	fmt.Fprintf(w, "%s rewound to %s.\n", cli.Counted(len(r.Rewinds), "offset"), target)
-	if len(r.Rewinds) == 0 {
-		return nil
-	}
-	return writeMovedOffsets(w, r.Rewinds)
-}
-
-func writeMovedOffsets(w io.Writer, moved []firn.RestoreClamp) error {
-	var rows [][]string
-	for _, c := range moved {
-		rows = append(rows, []string{c.Group, c.Topic, strconv.Itoa(int(c.Partition)), cli.Decimal(c.Committed),
-			cli.Decimal(c.Restored)})
-	}
-	return cli.Table(w, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "MOVED BACK TO"}, rows)
 }

@@ -14,9 +14,10 @@ func TestARestoreIsReported(t *testing.T) {
 		From: "aa", Cluster: "bb", CheckpointAt: "2026-01-02T03:04:05Z", Checkpoint: 77, Damaged: []string{"x is damaged"},
 		Topics: []firn.RestoredTopic{
 			{Name: "events", Tiered: true, Partitions: []firn.RestoredPartition{
-				{Start: 10, End: 50, Segments: 3, Bytes: 2048, Found: 2, Damaged: []string{"y is damaged"},
+				{Start: 10, End: 50, NextOffset: 1000080, Lost: []firn.RestoreRange{{Start: 50, End: 80}},
+					ReportedAt: "2026-01-02T03:04:00Z", Segments: 3, Bytes: 2048, Found: 2, Damaged: []string{"y is damaged"},
 					CompleteUntil: "2026-01-02T03:00:00Z"},
-				{Partition: 1, Start: 7, End: 7},
+				{Partition: 1, Start: 7, End: 7, NextOffset: 1000007},
 			}},
 			{Name: "local", Partitions: []firn.RestoredPartition{{}}},
 		},
@@ -31,10 +32,10 @@ func TestARestoreIsReported(t *testing.T) {
 	want := `Restored 2 topics of cluster aa, from the checkpoint of 2026-01-02T03:04:05Z (index 77) and the segments uploaded since.
 Skipped a newer checkpoint: x is damaged.
 
-TOPIC   PARTITION  OFFSETS            SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
-events  0          10–50              3         2.0 KiB  2                      2026-01-02T03:00:00Z
-events  1          none, starts at 7  0         0 B      0                      -
-local   0          not in the bucket  0         0 B      0                      -
+TOPIC   PARTITION  OFFSETS            NEXT OFFSET  SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
+events  0          10–50              1000080      3         2.0 KiB  2                      2026-01-02T03:00:00Z
+events  1          none, starts at 7  1000007      0         0 B      0                      -
+local   0          not in the bucket  0            0         0 B      0                      -
 Topic old with id cc (7 B) stays deleted; ` + "`firn undo topic`" + ` brings it back.
 events-0: y is damaged.
 
@@ -45,14 +46,19 @@ Partitions end at different times, so a transaction may be restored partially.
 1 offset beyond the end of the restored records:
 GROUP  TOPIC   PARTITION  COMMITTED  MOVED BACK TO
 g      events  0          60         50
-WARNING: groups may be ahead of the results that they wrote, and will not process those records
-again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions
-that end earlier were idle.
 Not committed: g: has members.
+
+TOPIC   PARTITION  LOST OFFSETS  COUNT  NEXT OFFSET
+events  0          50–80         30     1000080
+Known to be lost: 30 offsets in 1 partition.
+Records written after a partition's last report may be lost too. The oldest report is from 2026-01-02T03:04:00Z.
+The loss is unknown in 1 partition: the checkpoint does not say how far those logs had come. That needs
+feature level 9, and a report of their leaders.
 
 A restore, even of one topic, takes over the whole old cluster: if that still runs, it stops uploading.
 
 Created cluster bb in 1.2 s: start it with ` + "`firn serve`" + ` and the same settings.
+WARNING: records are lost, and groups were not rewound: they skip input whose results are lost. To rewind them, empty the directories before the first start, and restore again with --cluster aa --take-over bb --rewind-groups complete.
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", &out, want)
@@ -61,6 +67,39 @@ Created cluster bb in 1.2 s: start it with ` + "`firn serve`" + ` and the same s
 	data, err := json.Marshal((*restoreResult)(report))
 	if err != nil || json.Unmarshal(data, &back) != nil || back["clamps"].([]any)[0].(map[string]any)["restored_offset"] != 50.0 {
 		t.Errorf("as JSON: %s, %v", data, err)
+	}
+}
+
+func TestARestoreReportSaysWhatToDo(t *testing.T) {
+	wide := firn.RestoredTopic{Name: "wide", Tiered: true}
+	for i := range int64(600) {
+		wide.Partitions = append(wide.Partitions, firn.RestoredPartition{
+			Partition: int32(i), End: 10, NextOffset: 1000010 + i, ReportedAt: "2026-01-02T03:04:00Z",
+		})
+	}
+	wide.Partitions[599].Lost = []firn.RestoreRange{{Start: 10, End: 609}}
+	limit := func(change func(*firn.RestoreLimit)) restoreResult {
+		l := firn.RestoreLimit{Name: "log.retention.ms", TopicSetting: "retention.ms", Value: "5", Safe: "-1", Known: true}
+		change(&l)
+		return restoreResult{Limits: []firn.RestoreLimit{l}}
+	}
+	for want, report := range map[string]restoreResult{
+		"wide   all 600    6000 in all  1000010 to 1000609":     {Topics: []firn.RestoredTopic{wide}},
+		"wide   599        10–609        599    1000609":        {Topics: []firn.RestoredTopic{wide}},
+		"add --rewind-groups complete.":                         {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true},
+		"WARNING: below feature level 9, new records get":       {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
+		"WARNING: groups may be ahead":                          {Offsets: 1},
+		"Added 0 topics to cluster bb":                          {AddedToNode: true, Cluster: "bb"},
+		"do not run the restore on them":                        {OtherNodes: true},
+		"that node's directories must be emptied":               {RestoredBefore: true},
+		"keeps that as a dynamic cluster default":               limit(func(l *firn.RestoreLimit) { l.Kept = true }),
+		"sets retention.ms=-1 on: a, b.":                        limit(func(l *firn.RestoreLimit) { l.Kept, l.KeptOn = true, []string{"a", "b"} }),
+		"records of: a.\nTo keep them, set log.retention.ms=-1": limit(func(l *firn.RestoreLimit) { l.Expiring = []string{"a"} }),
+	} {
+		var out bytes.Buffer
+		if err := report.WriteText(&out); err != nil || !strings.Contains(out.String(), want) || strings.Count(out.String(), "\n") > 30 {
+			t.Errorf("%v: %q is missing, or it is too long:\n%s", err, want, &out)
+		}
 	}
 }
 

@@ -1,0 +1,148 @@
+package node
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/node/restore"
+)
+
+// restoreLoss sums up what the partitions of tiered topics have lost.
+type restoreLoss struct {
+	rows                 [][]string
+	offsets              int64
+	partitions           int // with lost offsets
+	reported, unreported int
+	earliestReport       string
+}
+
+func (r *restoreResult) loss() (loss restoreLoss) {
+	for i, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
+		if i >= len(r.Topics) {
+			topic.Name += " (deleted)"
+		}
+		for _, p := range topic.Partitions {
+			switch {
+			case p.ReportedAt != "":
+				if loss.reported++; loss.reported == 1 || p.ReportedAt < loss.earliestReport {
+					loss.earliestReport = p.ReportedAt
+				}
+			case topic.Tiered && i < len(r.Topics):
+				loss.unreported++
+			}
+			loss.partitions += min(len(p.Lost), 1)
+			for _, lost := range p.Lost {
+				loss.offsets += lost.End - lost.Start
+				loss.rows = append(loss.rows, []string{topic.Name, strconv.Itoa(int(p.Partition)),
+					fmt.Sprintf("%d–%d", lost.Start, lost.End), cli.Decimal(lost.End - lost.Start),
+					cli.Decimal(p.NextOffset)})
+			}
+		}
+	}
+	return loss
+}
+
+// lostRecords reports whether a watermark or a committed offset shows that a tiered topic has lost records.
+func (r *restoreResult) lostRecords() bool {
+	tiered := map[string]bool{}
+	for _, topic := range r.Topics {
+		tiered[topic.Name] = topic.Tiered
+	}
+	return r.loss().offsets > 0 ||
+		slices.ContainsFunc(r.Clamps, func(c firn.RestoreClamp) bool { return tiered[c.Topic] })
+}
+
+func (r *restoreResult) writeLoss(w io.Writer) error {
+	loss := r.loss()
+	if loss.reported+loss.unreported+loss.partitions == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	if loss.partitions > 0 {
+		header := []string{"TOPIC", "PARTITION", "LOST OFFSETS", "COUNT", "NEXT OFFSET"}
+		if err := cli.Table(w, header, loss.rows); err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "Known to be lost: %s in %s.\n", cli.Counted(int(loss.offsets), "offset"),
+			cli.Counted(loss.partitions, "partition"))
+	} else if loss.reported > 0 {
+		fmt.Fprintf(w, "No offset had been reported beyond the restored end in %s.\n",
+			cli.Counted(loss.reported, "partition"))
+	}
+	if loss.reported > 0 {
+		fmt.Fprintf(w, "Records written after a partition's last report may be lost too. The oldest report is "+
+			"from %s.\n", loss.earliestReport)
+	}
+	if loss.unreported > 0 {
+		fmt.Fprintf(w, "The loss is unknown in %s: the checkpoint does not say how far those logs had come. "+
+			"That needs\nfeature level 9, and a report of their leaders.\n", cli.Counted(loss.unreported, "partition"))
+	}
+	const skips = "A reader that stores its own offsets skips new\n" +
+		"records, unless you move it back to the restored end."
+	switch r.OffsetsReused {
+	case restore.ReuseRequested:
+		fmt.Fprintln(w, "As requested, new records get the offsets of lost ones. "+skips)
+	case restore.ReuseBelowLevel:
+		fmt.Fprintln(w, "WARNING: below feature level 9, new records get the offsets of lost ones. "+skips)
+	}
+	return nil
+}
+
+func (r *restoreResult) writeLimits(w io.Writer) {
+	if len(r.Limits) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, l := range r.Limits {
+		old := "the old cluster had " + quotedIfEmpty(l.Safe)
+		if !l.Known {
+			old = "the checkpoint does not have the old cluster's value"
+		}
+		differs := fmt.Sprintf("%s is %s on this node, and %s.", l.Name, quotedIfEmpty(l.Value), old)
+		switch {
+		case len(l.KeptOn) > 0:
+			fmt.Fprintf(w, "%s\nThe restore sets %s=%s on: %s.\n", differs, l.TopicSetting, l.Safe,
+				strings.Join(l.KeptOn, ", "))
+		case l.Kept:
+			fmt.Fprintf(w, "%s\nThe restore keeps that as a dynamic cluster default, which overrides the "+
+				"configuration files.\n", differs)
+		case len(l.Expiring) > 0:
+			fmt.Fprintf(w, "WARNING: %s\nOnce the node starts, retention removes restored records of: %s.\n"+
+				"To keep them, set %s=%s on every node before the first start.\n",
+				differs, strings.Join(l.Expiring, ", "), l.Name, l.Safe)
+		default:
+			fmt.Fprintf(w, "WARNING: %s\nThat deletes more. To avoid it, set %s=%s on every node before the "+
+				"first start.\n", differs, l.Name, l.Safe)
+		}
+	}
+}
+
+func quotedIfEmpty(value string) string {
+	if value == "" {
+		return `""`
+	}
+	return value
+}
+
+// writeLastWarning ends the report, where an operator cannot miss it.
+func (r *restoreResult) writeLastWarning(w io.Writer) {
+	if r.GroupsRewound || !r.lostRecords() {
+		return
+	}
+	const ahead = "WARNING: records are lost, and groups were not rewound: they skip input whose results are lost."
+	switch {
+	case r.Offsets == 0:
+		fmt.Fprintln(w, "WARNING: records are lost, and there were no groups to rewind.")
+	case r.DryRun:
+		fmt.Fprintln(w, ahead+" To rewind them, add --rewind-groups complete.")
+	case r.AddedToNode:
+		fmt.Fprintln(w, ahead+" Move them back with `firn group seek` before they start.")
+	default:
+		fmt.Fprintf(w, "%s To rewind them, empty the directories before the first start, and restore again with "+
+			"--cluster %s --take-over %s --rewind-groups complete.\n", ahead, r.From, r.Cluster)
+	}
+}

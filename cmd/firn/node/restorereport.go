@@ -1,0 +1,202 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/cli"
+)
+
+func (r *restoreResult) WriteText(w io.Writer) error {
+	verb := "Restored"
+	if r.DryRun {
+		verb = "Would restore"
+	}
+	fmt.Fprintf(w, "%s %s of cluster %s, from the checkpoint of %s (index %d) and the segments uploaded since.\n", verb,
+		cli.Counted(len(r.Topics), "topic"), r.From, r.CheckpointAt, r.Checkpoint)
+	for _, damaged := range r.Damaged {
+		fmt.Fprintf(w, "Skipped a newer checkpoint: %s.\n", damaged)
+	}
+	fmt.Fprintln(w)
+	if err := r.writeTopics(w); err != nil {
+		return err
+	}
+	for _, topic := range r.Topics {
+		if topic.TieredAgain {
+			fmt.Fprintf(w, "Tiered storage was being disabled for topic %s. The restore enables it again, because the bucket "+
+				"has the only copy.\n", topic.Name)
+		}
+	}
+	r.writeDeleted(w)
+	r.writeDamage(w)
+	r.writeCompleteness(w)
+	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
+	if r.ACLs+r.Credentials+r.Quotas > 0 {
+		fmt.Fprintf(w, "%s, %s, %s. ACLs and credentials take effect only with the security settings of the old cluster.\n",
+			cli.Counted(r.ACLs, "ACL"), cli.Counted(r.Credentials, "SCRAM credential"), cli.Counted(r.Quotas, "quota"))
+	}
+	if r.ACLsLeftOut > 0 {
+		fmt.Fprintf(w, "Not restored: %s of the old cluster. This node's ACLs apply to the added topics.\n",
+			cli.Counted(r.ACLsLeftOut, "ACL"))
+	}
+	if len(r.Clamps) > 0 {
+		fmt.Fprintf(w, "%s beyond the end of the restored records:\n", cli.Counted(len(r.Clamps), "offset"))
+		if err := writeMovedOffsets(w, r.Clamps); err != nil {
+			return err
+		}
+	}
+	if err := r.writeRewinds(w); err != nil {
+		return err
+	}
+	for _, refused := range r.NotCommitted {
+		fmt.Fprintf(w, "Not committed: %s.\n", refused)
+	}
+	if err := r.writeLoss(w); err != nil {
+		return err
+	}
+	r.writeLimits(w)
+	r.writeNextSteps(w)
+	r.writeLastWarning(w)
+	return nil
+}
+
+// maxPartitionRows is the most partitions of a topic that get a row each. Those that have lost records always do, in
+// the table of losses.
+const maxPartitionRows = 16
+
+func (r *restoreResult) writeTopics(w io.Writer) error {
+	var rows [][]string
+	summed := false
+	for _, topic := range r.Topics {
+		if len(topic.Partitions) > maxPartitionRows {
+			rows, summed = append(rows, topicRow(&topic)), true
+			continue
+		}
+		for _, p := range topic.Partitions {
+			offsets := fmt.Sprintf("%d–%d", p.Start, p.End)
+			switch {
+			case !topic.Tiered:
+				offsets = "not in the bucket"
+			case p.Start == p.End:
+				offsets = fmt.Sprintf("none, starts at %d", p.End)
+			}
+			rows = append(rows, []string{topic.Name, strconv.Itoa(int(p.Partition)), offsets, cli.Decimal(p.NextOffset),
+				cli.Decimal(p.Segments), cli.ByteSize(p.Bytes), strconv.Itoa(p.Found), cmp.Or(p.CompleteUntil, "-")})
+		}
+	}
+	err := cli.Table(w, []string{
+		"TOPIC", "PARTITION", "OFFSETS", "NEXT OFFSET", "SEGMENTS", "BYTES", "NEWER THAN CHECKPOINT", "COMPLETE UNTIL",
+	}, rows)
+	if summed {
+		fmt.Fprintf(w, "Topics with more than %d partitions have one row; `-f json` lists each partition.\n",
+			maxPartitionRows)
+	}
+	return err
+}
+
+// topicRow sums up the partitions of a topic.
+func topicRow(topic *firn.RestoredTopic) []string {
+	sum := topic.Partitions[0]
+	offsets, highestNext := sum.End-sum.Start, sum.NextOffset
+	for _, p := range topic.Partitions[1:] {
+		offsets, sum.Segments, sum.Bytes = offsets+p.End-p.Start, sum.Segments+p.Segments, sum.Bytes+p.Bytes
+		sum.Found, sum.CompleteUntil = sum.Found+p.Found, min(sum.CompleteUntil, p.CompleteUntil)
+		sum.NextOffset, highestNext = min(sum.NextOffset, p.NextOffset), max(highestNext, p.NextOffset)
+	}
+	restored, next := fmt.Sprintf("%d in all", offsets), cli.Decimal(sum.NextOffset)
+	if !topic.Tiered {
+		restored = "not in the bucket"
+	}
+	if highestNext > sum.NextOffset {
+		next += " to " + cli.Decimal(highestNext)
+	}
+	return []string{topic.Name, fmt.Sprintf("all %d", len(topic.Partitions)), restored, next, cli.Decimal(sum.Segments),
+		cli.ByteSize(sum.Bytes), strconv.Itoa(sum.Found), cmp.Or(sum.CompleteUntil, "-")}
+}
+
+func (r *restoreResult) writeNextSteps(w io.Writer) {
+	fmt.Fprintln(w, "\nA restore, even of one topic, takes over the whole old cluster: if that still runs, it stops "+
+		"uploading.")
+	if r.RestoredBefore {
+		fmt.Fprintf(w, "Cluster %s was itself created by a restore, and has uploaded nothing since. If that\n"+
+			"restore ran on another node, this one replaces it, and that node's directories must be emptied.\n", r.From)
+	}
+	switch {
+	case r.DryRun:
+	case r.AddedToNode:
+		fmt.Fprintf(w, "\nAdded %s to cluster %s in %.1f s: start the node with `firn serve` and its usual settings.\n",
+			cli.Counted(len(r.Topics), "topic"), r.Cluster, r.Seconds)
+	case r.OtherNodes:
+		fmt.Fprintf(w, "\nCreated cluster %s in %.1f s: start this node with `firn serve` and the same settings.\n"+
+			"Then start the other nodes with empty directories, and do not run the restore on them.\n",
+			r.Cluster, r.Seconds)
+	default:
+		fmt.Fprintf(w, "\nCreated cluster %s in %.1f s: start it with `firn serve` and the same settings.\n",
+			r.Cluster, r.Seconds)
+	}
+}
+
+func (r *restoreResult) writeDeleted(w io.Writer) {
+	for _, topic := range r.DeletedTopics {
+		bytes := int64(0)
+		for _, p := range topic.Partitions {
+			bytes += p.Bytes
+		}
+		fmt.Fprintf(w, "Topic %s with id %s (%s) stays deleted; `firn undo topic` brings it back.\n", topic.Name, topic.ID,
+			cli.ByteSize(bytes))
+	}
+}
+
+func (r *restoreResult) writeDamage(w io.Writer) {
+	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
+		for _, p := range topic.Partitions {
+			if len(p.Damaged) > 0 {
+				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, strings.Join(p.Damaged, "; "))
+			}
+		}
+	}
+}
+
+func (r *restoreResult) writeCompleteness(w io.Writer) {
+	if r.CompleteUntil == "" {
+		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
+			"in the bucket.")
+	} else {
+		fmt.Fprintf(w, "\nEvery tiered partition is complete until %s.\n", r.CompleteUntil)
+	}
+	fmt.Fprintln(w, "Partitions end at different times, so a transaction may be restored partially.")
+}
+
+func (r *restoreResult) writeRewinds(w io.Writer) error {
+	if !r.GroupsRewound {
+		if r.Offsets > 0 && !r.lostRecords() { // otherwise the last line warns
+			fmt.Fprintln(w, "WARNING: groups may be ahead of the results that they wrote, and will not process those records\n"+
+				"again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions\n"+
+				"that end earlier were idle.")
+		}
+		return nil
+	}
+	target := "the checkpoint of " + r.RewoundTo
+	if r.RewoundTo == "" {
+		target = "the log start, because no checkpoint is old enough"
+	}
+	fmt.Fprintf(w, "%s rewound to %s.\n", cli.Counted(len(r.Rewinds), "offset"), target)
+	if len(r.Rewinds) == 0 {
+		return nil
+	}
+	return writeMovedOffsets(w, r.Rewinds)
+}
+
+func writeMovedOffsets(w io.Writer, moved []firn.RestoreClamp) error {
+	var rows [][]string
+	for _, c := range moved {
+		rows = append(rows, []string{c.Group, c.Topic, strconv.Itoa(int(c.Partition)), cli.Decimal(c.Committed),
+			cli.Decimal(c.Restored)})
+	}
+	return cli.Table(w, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "MOVED BACK TO"}, rows)
+}
