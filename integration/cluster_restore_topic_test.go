@@ -90,7 +90,8 @@ func TestARestoredTopicTakesNoProducerOfTheNodeForAnOldOne(t *testing.T) {
 		c.addToNode(options)
 		send(c, ofOwnRange, "retried")
 		expectEqual(t, "the end after a retry", c.endOf("t", 0), 2)
+		topic, _ := c.inspect(4).Image().Topic("t")
 		send(c, 0, "new")
-		expectEqual(t, "the end after a new batch", c.endOf("t", 0), 3)
+		expectEqual(t, "the end after a new batch", c.endOf("t", 0), topic.Partitions[0].Tier.Ceiling+1)
 	})
 }

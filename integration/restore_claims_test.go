@@ -5,6 +5,7 @@ package integration
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -67,7 +68,8 @@ func TestARestoreThatNeverCameToLifeIsReplaced(t *testing.T) {
 		s.loseDisks()
 		stillborn := try(s.rival(1, s.disks.Bucket).tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t)
 		_, err := s.tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket)
-		if !errors.Is(err, checkpoint.ErrSuperseded) || !strings.Contains(err.Error(), "--take-over "+stillborn.Cluster) {
+		if !errors.Is(err, checkpoint.ErrSuperseded) || !strings.Contains(err.Error(), "--take-over "+stillborn.Cluster) ||
+			!strings.Contains(err.Error(), "start this node with empty directories") {
 			t.Errorf("a second restore: %v", err)
 		}
 		s.disks = func() *disks { fresh := newDisks(); fresh.Bucket = s.disks.Bucket; return fresh }()
@@ -96,20 +98,21 @@ func TestARestoredClusterIsRestoredAgain(t *testing.T) {
 	run(t, 86, append([]string{briefUndo}, fewJournals...), func(s *scenario) {
 		s.createTopic("events", 1, tiered(nil))
 		var sent []*kgo.Record
+		var end int64
 		for range 3 {
 			sent = append(sent, s.produceTimed("events", len(sent), 500)...)
 			s.sink("events")
 			s.checkpointed()
-			end := s.offsetAt("events", latestTiered) + 1
+			end = s.offsetAt("events", latestTiered) + 1
 			s.loseDisks()
 			s.restore(firn.RestoreOptions{})
-			sent = sent[:end]
-			expectSame(t, s.read("events", 0, 0), sent)
+			sent = slices.DeleteFunc(sent, func(record *kgo.Record) bool { return record.Offset >= end })
+			expectEqual(t, "the end", s.endOf("events", 0), s.expectFrom(0, sent))
 		}
-		s.deleteRecords("events", int64(len(sent))) // of all three clusters
+		s.deleteRecords("events", end) // of all three clusters
 		s.eventually("what the old clusters have written is collected", func() bool { return len(s.objects()) == 0 })
 		s.restart()
-		if got := s.offsetAt("events", earliest); got != int64(len(sent)) {
+		if got := s.offsetAt("events", earliest); got != end {
 			t.Errorf("the log starts at %d", got)
 		}
 	})

@@ -144,9 +144,9 @@ func TestAClusterComesBackFromItsBucketAlone(t *testing.T) {
 		s.expectConsumed("within", "events", append(slices.Clone(sent[700:end]), more...))
 		s.restart()
 		s.verifyLogs()
-		expectSame(t, s.read("events", 0, 300), append(slices.Clone(sent[300:end]), more...))
+		s.expectFrom(300, append(slices.Clone(sent[300:end]), more...))
 		s.crash(loseSome)
-		expectSame(t, s.read("events", 0, 300), append(slices.Clone(sent[300:end]), more...))
+		s.expectFrom(300, append(slices.Clone(sent[300:end]), more...))
 	})
 }
 
@@ -350,7 +350,7 @@ func TestProducersGoOnAfterARestore(t *testing.T) {
 		s.sink("events")
 		end := s.offsetAt("events", latestTiered) + 1
 		s.loseDisks()
-		s.restore(firn.RestoreOptions{})
+		next := endOf(t, s.restore(firn.RestoreOptions{}), "events").NextOffset
 		after := s.client()
 		defer after.Close()
 		if offset, code := s.sendBatch(after, producer, int32(end-1)); code != kafka.None || offset != end-1 {
@@ -359,7 +359,7 @@ func TestProducersGoOnAfterARestore(t *testing.T) {
 		if _, code := s.sendBatch(after, producer, int32(end+1)); code != kafka.OutOfOrderSequenceNumber {
 			t.Errorf("a batch after one that was lost: %v", code)
 		}
-		if offset, code := s.sendBatch(after, producer, int32(end)); code != kafka.None || offset != end {
+		if offset, code := s.sendBatch(after, producer, int32(end)); code != kafka.None || offset != next {
 			t.Errorf("the next batch: offset %d, %v", offset, code)
 		}
 		if next := s.initProducer(after); next.ProducerID < producer.ProducerID+1_000_000 {
