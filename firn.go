@@ -61,8 +61,10 @@ type (
 	MetadataLog = restore.MetadataLog
 	// MovedPartition is a partition that had replicas only on lost nodes and is assigned to a surviving broker.
 	MovedPartition = restore.MovedPartition
-	// BehindPartition is a partition whose in-sync replicas were all on lost nodes.
+	// BehindPartition is a partition whose surviving replicas may lack acknowledged records.
 	BehindPartition = restore.BehindPartition
+	// OffsetGap is a partition whose new records skip the offsets that lost records may have had.
+	OffsetGap = restore.OffsetGap
 	// FoundHistory is a partition whose remote segments in the bucket differ from those in the metadata log.
 	FoundHistory = restore.FoundHistory
 )
