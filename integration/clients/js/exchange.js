@@ -100,7 +100,7 @@ async function consume(kafka, lines) {
 async function startOf(admin, line) {
   const [topic, start] = line.split(' ')
   const [kind, at] = start.split(':')
-  const [{ high }] = await admin.fetchTopicOffsets(topic)
+  const { high } = (await admin.fetchTopicOffsets(topic)).find(({ partition }) => partition === 0)
   const offset = kind === 'time' ? (await admin.fetchTopicOffsetsByTimestamp(topic, Number(at)))[0].offset : at
   return { topic, offset: BigInt(offset), end: BigInt(high), read: [] }
 }
@@ -116,9 +116,9 @@ async function readRound(kafka, groupId, round) {
   await new Promise((resolve, reject) => {
     consumer.on(consumer.events.CRASH, ({ payload }) => reject(payload.error))
     consumer.run({
-      eachMessage: async ({ topic, message }) => {
+      eachMessage: async ({ topic, partition, message }) => {
         const start = round.get(topic)
-        if (BigInt(message.offset) < start.offset || !missing.has(start)) {
+        if (partition !== 0 || BigInt(message.offset) < start.offset || !missing.has(start)) {
           return
         }
         start.read.push(recordOf(message))
