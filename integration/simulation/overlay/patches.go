@@ -63,7 +63,15 @@ func after(file, text, code string) edit          { return replace(file, text, t
 
 func edits() []edit {
 	all := append(schedulerEdits(), randomEdits()...)
-	return append(all, memoryEdits()...)
+	return append(append(all, memoryEdits()...), dialEdit())
+}
+
+// dialEdit lets a program replace all connections of net.Dialer by setting net.DefaultResolver.Dial. The commands of
+// cmd/firn then run on a simulated network.
+func dialEdit() edit {
+	return after("net/dial.go",
+		"func (d *Dialer) DialContext(ctx context.Context, network, address string) (Conn, error) {",
+		"if dial := DefaultResolver.Dial; dial != nil { return dial(ctx, network, address) }")
 }
 
 // schedulerEdits make the goroutines of a bubble take turns on one processor.
