@@ -357,7 +357,8 @@ var imports = []importRow{
 	{
 		packages: "integration/...",
 		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
-		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker node/restore node/transfer",
+		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker cmd/firn/importer " +
+			"node/restore node/transfer",
 	},
 }
 

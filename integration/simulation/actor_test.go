@@ -28,7 +28,13 @@ func (a *actor) child() *actor {
 }
 
 // set adds settings, as KEY=VALUE, for all nodes. A later value replaces an earlier one.
-func (a *actor) set(settings ...string) { a.settings = append(a.settings, settings...) }
+func (a *actor) set(settings ...string) {
+	for _, setting := range settings {
+		if !a.defaultTimers || !isTimer(setting) {
+			a.settings = append(a.settings, setting)
+		}
+	}
+}
 
 // on registers a hook for a phase. Call it from begin, or from a hook of an earlier phase.
 func (a *actor) on(p phase, hook func(a *actor)) {
@@ -45,8 +51,12 @@ func (a *actor) work(client func(a *actor)) {
 	})
 }
 
-// over reports whether the clients are to finish. It blocks during a quiet stretch.
+// over reports whether the clients are to finish. It blocks during a quiet stretch, and slows them down under the
+// default timers.
 func (a *actor) over() bool {
+	if a.defaultTimers && !a.since(healing) {
+		time.Sleep(sparsePause)
+	}
 	a.awaitActivity()
 	return a.since(healing)
 }

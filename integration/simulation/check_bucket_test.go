@@ -24,7 +24,7 @@ func bucketInOrder(a *actor) {
 	a.on(checking, func(a *actor) {
 		a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
 		for _, finding := range a.verifyBucket(a.bucket, verify.Tails).Findings {
-			if finding.Kind != verify.Unknown || !a.observer.wasReset() { // a restore leaves objects behind
+			if finding.Kind != verify.Unknown || !a.isLeftover(finding.Key) {
 				a.failf("the verification of the bucket has found %+v", finding)
 			}
 		}
@@ -89,10 +89,8 @@ func noLeakedObjects(a *actor) {
 		tier := config.Tier
 		takes := tier.Grace + 2*tier.Reservation + tier.UploadDeadline + 3*tier.CheckpointInterval
 		objects, garbage := a.unlisted()
-		if a.observer.wasReset() { // a restore or a quorum recovery leaves objects behind
-			objects = nil
-		}
-		a.within(takes+retryTimeout, "garbage collection ends", func() error {
+		objects = slices.DeleteFunc(objects, a.isLeftover)
+		a.within(a.afterCleanup(takes+retryTimeout), "garbage collection ends", func() error {
 			time.Sleep(time.Second)
 			objectsNow, garbageNow := a.unlisted()
 			objects = slices.DeleteFunc(objects, func(key string) bool { return !slices.Contains(objectsNow, key) })
@@ -133,4 +131,18 @@ func (a *actor) unlisted() (objects []string, garbage []command.Garbage) {
 	garbage, err = product.Inspect(process).Garbage()
 	a.must("list the garbage", err)
 	return objects, garbage
+}
+
+// noteLeftovers is for a restore or a quorum recovery. Call it afterwards, before any node starts. The objects that the
+// bucket has by then may be unknown to the new metadata.
+func (a *actor) noteLeftovers() {
+	for key := range a.bucket.AllVersions() {
+		a.faults.leftovers.Store(key, true)
+	}
+}
+
+// isLeftover reports whether an object is older than a restore or a quorum recovery.
+func (s *simulation) isLeftover(key string) bool {
+	_, found := s.faults.leftovers.Load(key)
+	return found
 }

@@ -60,11 +60,11 @@ func (e erasure) done() bool { return e.stored.Stage == image.ErasureDone }
 func (a *actor) finishErasures(current func() *image.Image, options ...kgo.Opt) {
 	admin := a.admin(options...)
 	defer admin.Close()
-	a.within(2*retryTimeout, "all erasures are done", func() error {
+	a.within(a.afterCleanup(2*retryTimeout), "all erasures are done", func() error {
 		img := current()
 		for _, e := range img.Erasures {
 			if topic, _ := img.HeadingByID(e.TopicID); e.Stage != image.ErasureDone && settings.IsHeld(topic.Configs) {
-				_, _ = alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
+				_ = a.alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
 			}
 			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted {
 				a.deleteLostRecords(erase.Describe(img, e).Waiting)

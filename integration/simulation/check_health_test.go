@@ -154,7 +154,7 @@ func (a *actor) reportsPermittedLoss(finding view.HealthFinding) bool {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
 	return finding.Check == "records_lost" && !slices.ContainsFunc(finding.Topics, func(topic string) bool {
-		return !slices.ContainsFunc(a.model.historiesOf(topic), func(h *history) bool { return len(h.excuses) > 0 })
+		return !slices.ContainsFunc(a.model.historiesOf(topic), func(h *history) bool { return len(h.losses) > 0 })
 	})
 }
 

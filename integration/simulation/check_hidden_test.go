@@ -15,7 +15,7 @@ const (
 	hiddenExpired     = "hidden records expired"
 	heldPastDue       = "a hold kept hidden records that were due"
 
-	longestWait = time.Minute // no topic of a run has a higher firn.undo.ms
+	longestWait = time.Minute // no part sets a higher firn.undo.ms
 )
 
 // hiddenRecords checks that removed records are hidden for their wait, that their objects stay until they are due, and
@@ -49,11 +49,11 @@ func hiddenRecords(a *actor) {
 	a.every(3*a.session, readHiddenObjects)
 	a.on(probing, func(a *actor) {
 		img := a.sample().image
-		a.within(longestWait+time.Minute, "hidden records and deleted topics are removed", func() error {
+		a.within(a.afterCleanup(longestWait+time.Minute), "hidden records and deleted topics are removed", func() error {
 			time.Sleep(time.Second)
 			return a.findKeptSince(img)
 		})
-		a.within(2*time.Minute, "the logs of deleted topics have left all disks", func() error {
+		a.within(a.afterCleanup(2*time.Minute), "the logs of deleted topics have left all disks", func() error {
 			return a.findLogs(func(name string) bool { return strings.Contains(name, "-parked") })
 		})
 	})
@@ -82,7 +82,7 @@ func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Und
 func judgeDueTimes(a *actor, before *image.TierState, c change, wait settings.Undo) {
 	for _, now := range c.Tier.Undo.Ranges() {
 		leftMs := now.DueMs - c.elapsedMs
-		if added := now.End > before.ShownStart(); leftMs > longestWait.Milliseconds() ||
+		if added := now.End > before.ShownStart(); leftMs > max(longestWait.Milliseconds(), wait.MaxMs) ||
 			c.alwaysHides && (leftMs > wait.MaxMs || added && !c.loaded && leftMs < wait.MinMs) {
 			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
 		}

@@ -40,6 +40,23 @@ func (s *simulation) deletedAtSource(p placed) int64 {
 	return s.migration.tracked[0].removable
 }
 
+// compactedAtSource returns a test for the copied batches of a partition that its source no longer had at the end.
+func (s *simulation) compactedAtSource(p placed) func(record.Batch) bool {
+	m := s.migration
+	if m != nil && p.topic == linkedTable {
+		for i, original := range m.originals()[:len(m.logs)] {
+			if log := m.logs[i]; original.topic.name == linkedTable {
+				return func(copied record.Batch) bool {
+					return copied.BaseOffset() < log.end && !slices.ContainsFunc(log.batches, func(b record.Batch) bool {
+						return b.BaseOffset() == copied.BaseOffset()
+					})
+				}
+			}
+		}
+	}
+	return func(record.Batch) bool { return false }
+}
+
 // checkStates checks that topics open together.
 func (m *migration) checkStates(a *actor, s *sample) {
 	m.model.mu.Lock()
@@ -160,16 +177,6 @@ func (m *migration) replicaAtSource(p *partition) product.Replica {
 	return r
 }
 
-// forgetFrom removes the facts from an offset on. It needs the model's mutex.
-func (l *ledger) forgetFrom(offset int64) {
-	l.facts = l.facts[:min(offset, int64(len(l.facts)))]
-	for _, w := range l.writes {
-		if w.highest >= offset {
-			w.highest = -1
-		}
-	}
-}
-
 // awaitCaughtUp waits until a standby has the offsets of its source, and compares the records.
 func (m *migration) awaitCaughtUp(a *actor) {
 	client := a.rawClient()
@@ -245,11 +252,9 @@ func (m *migration) inherit(p, original *partition, cut int64) {
 		m.truncation.settled = m.sealedAt.Add(-1)
 	}
 	for _, f := range p.facts {
-		if f == nil {
-			continue
-		}
 		if f.at = m.sealedAt; f.transaction != nil { // what the cluster lost earlier had to be copied again
 			f.transaction.partitions = append(f.transaction.partitions, p)
+			f.transaction.finished = time.Time{} // the copy got its marker later
 		}
 	}
 }
@@ -258,8 +263,8 @@ func (m *migration) inherit(p, original *partition, cut int64) {
 // may lack the values that the source has compacted. It needs the model's mutex.
 func (h *history) tearAt(cut int64) {
 	var last *transaction
-	for _, f := range h.facts[:min(cut, int64(len(h.facts)))] {
-		if f != nil && f.transaction != nil {
+	for _, f := range h.factsIn(0, cut) {
+		if f.transaction != nil {
 			last = f.transaction
 		}
 	}
@@ -272,11 +277,7 @@ func (h *history) tearAt(cut int64) {
 			}
 		}
 	}
-	for offset, f := range h.facts {
-		if f != nil && h.mayBeCompacted(int64(offset)) {
-			h.facts[offset] = nil
-		}
-	}
+	h.facts = slices.DeleteFunc(slices.Clone(h.facts), func(f *fact) bool { return h.mayBeCompacted(f.offset) })
 }
 
 func (c logCopy) below(end int64) logCopy {
@@ -295,8 +296,7 @@ func (g *movingGroup) move(a *actor, m *migration) {
 	m.model.mu.Unlock()
 	// A source that loses records loses commits too.
 	if got != want && !(got < want && (paused || m.forced || m.lossy && (got >= m.logs[0].end || got >= g.fetch(a, atSource)))) {
-		a.suspectUnlessLost(time.Time{}, []string{offsetsTopic}, "%s has committed offset %d at the source, and gets %d",
-			g.name, want, got)
+		a.suspectGroup(g.name, time.Time{}, "%s has committed offset %d at the source, and gets %d", g.name, want, got)
 	}
 	g.offset, g.movedAt = max(got, 0)/2, time.Now()
 	g.commit(a, g.offset)
@@ -310,8 +310,7 @@ func (m *migration) checkAtTheEnd(a *actor) {
 			continue
 		}
 		if got := g.fetch(a); got != g.offset {
-			a.suspectUnlessLost(g.movedAt, []string{offsetsTopic}, "%s has committed offset %d here, and gets %d", g.name,
-				g.offset, got)
+			a.suspectGroup(g.name, g.movedAt, "%s has committed offset %d here, and gets %d", g.name, g.offset, got)
 		}
 	}
 	s := a.awaitWhole()
@@ -337,5 +336,5 @@ func (a *actor) compareWithOriginal(p sampled, original logCopy) error {
 	if err = errors.Join(err, sameRecords(copies)); err != nil || a.hasHoles(p.id.ID) {
 		return err
 	}
-	return sameBatches(copies, a.deletedAtSource(p.placed))
+	return sameBatches(copies, a.mayResumeAt(p.placed))
 }

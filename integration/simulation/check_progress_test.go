@@ -80,11 +80,14 @@ func (o outlook) promises(a *actor, p sampled) bool {
 	usable := slices.DeleteFunc(slices.Clone(p.Original()), func(id kafka.BrokerID) bool { return !healthy(id) })
 	if a.bucketFails() && (p.Tier != nil || p.topic == offsetsTopic) {
 		// A log that was lost, or that starts anew, needs the bucket.
-		if a.mayHaveLost(p.topic, p.id.Partition) || p.topic == offsetsTopic && a.mayLookLost(p) {
+		lost := a.mayHaveLost(p.id)
+		if lost && p.restarts(p.Leader) || p.topic == offsetsTopic && a.mayLookLost(p) {
 			return false
 		}
 		if p.Tier != nil && p.Leader != kafka.NoBroker {
-			usable = slices.DeleteFunc(usable, func(id kafka.BrokerID) bool { return !p.CountsOn(id) })
+			usable = slices.DeleteFunc(usable, func(id kafka.BrokerID) bool {
+				return !p.CountsOn(id) || lost && p.restarts(id)
+			})
 		}
 	}
 	if len(usable) < minimumISR(p, o.outcasts...) {
@@ -100,6 +103,13 @@ func (o outlook) promises(a *actor, p sampled) bool {
 		return true
 	}
 	return !slices.ContainsFunc(o.outcasts, func(n *node) bool { return a.mayWaitFor(n, p.name()) })
+}
+
+// restarts reports whether a replica's log has started again without records, or has to.
+func (p sampled) restarts(id kafka.BrokerID) bool {
+	return slices.ContainsFunc(p.replicas, func(r seenReplica) bool {
+		return r.broker() == id && (r.LocalStart >= r.End || p.Tier != nil && r.End < p.Tier.End || r.AwaitsEpochs())
+	})
 }
 
 // mayLookLost reports whether the leader of an empty partition cannot know that nothing was ever written: a fault may
@@ -221,7 +231,7 @@ func unless(err, repeated error) error {
 	return err
 }
 
-// coordinatorPartition is the partition of an internal topic that Kafka's hash assigns to an ASCII key.
+// coordinatorPartition is the partition of an internal topic that has a group or a transactional id.
 func (a *actor) coordinatorPartition(topic, key string) kafka.TopicPartition {
 	config, err := a.nodes()[0].config()
 	a.must("load the configuration", err)
@@ -232,9 +242,5 @@ func (a *actor) coordinatorPartition(topic, key string) kafka.TopicPartition {
 	if created, exists := a.newestImage().Heading(topic); exists { // another node's file may have decided
 		partitions = created.PartitionCount
 	}
-	var hash int32
-	for _, c := range key {
-		hash = 31*hash + c
-	}
-	return kafka.TopicPartition{Topic: topic, Partition: max(hash, -hash) % partitions}
+	return kafka.TopicPartition{Topic: topic, Partition: partitionOfKey(key, partitions)}
 }

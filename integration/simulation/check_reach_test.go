@@ -88,6 +88,8 @@ func rarePaths() []rarePath {
 		{name: deadReplacedInTime},
 		{name: silentReplacedInTime},
 		{name: allowedLoss},
+		{name: lossMeasured},
+		{name: offsetReused},
 		{name: rejoinedISR},
 		{name: uploadRetried},
 		{name: uploadOutlasted},
@@ -103,6 +105,8 @@ func rarePaths() []rarePath {
 		{name: tableWaited},
 		{name: tableRolledBack},
 		{name: tableErased},
+		{name: plainExportContinued},
+		{name: importContinued},
 		{name: recordsUndone},
 		{name: undoUnderRetention},
 		{name: recordsDropped},
@@ -134,6 +138,8 @@ const (
 	deadReplacedInTime    = "a dead broker was replaced in time"
 	silentReplacedInTime  = "a silent broker was replaced in time"
 	allowedLoss           = "committed records were lost as the settings allow"
+	lossMeasured          = "a new leader showed what a permitted loss had taken"
+	offsetReused          = "an offset was given to another record"
 	rejoinedISR           = "a follower returned to the ISR of the same leader"
 	uploadRetried         = "an upload was repeated under a new id"
 	healthWhileStalled    = "health was asked while clients could not write"

@@ -44,9 +44,8 @@ func (a *actor) awaitWhole() (s *sample) {
 				}
 				// Without tiered storage, a former leader may have applied retention further than its successor.
 				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
-				// A follower may have a transaction whose marker was lost, and whose records the leader had compacted away.
 				sameStable := r.LastStable == max(leader.LastStable, r.LogStart) ||
-					r.LastStable < leader.LastStable && a.compactedAndLost(p.placed)
+					r.LastStable < leader.LastStable && a.keepsLostTransaction(p.placed, r)
 				if !sameStart || !sameStable || r.HighWatermark != leader.End || r.End != leader.End {
 					return fmt.Errorf("%v has the logs %v; the last stable offset is %d on the leader and %d on %v", p.placed,
 						p.replicas, leader.LastStable, r.LastStable, r.on)
@@ -67,8 +66,34 @@ func (a *actor) compareReplicas() {
 	}
 }
 
-func (a *actor) compactedAndLost(p placed) bool {
-	return a.hasHoles(p.id.ID) && a.mayHaveLost(p.topic, p.id.Partition)
+// keepsLostTransaction reports whether each transaction that is open on a follower may have lost its marker, after the
+// leader had compacted its records away.
+func (a *actor) keepsLostTransaction(p placed, r seenReplica) bool {
+	unexplained := func(open storage.ProducerInfo) bool {
+		written := a.earliestTime(open.LastTimestamp)
+		return open.TxnStartOffset >= 0 && !a.hadLoss(p.id, func(l *loss) bool { return l.follows(written) })
+	}
+	return a.hasHoles(p.id.ID) && a.mayHaveLost(p.id) && !slices.ContainsFunc(r.Producers(), unexplained)
+}
+
+// earliestTime returns when a record was written at the earliest, if any clock may have given it its timestamp.
+func (s *simulation) earliestTime(timestamp int64) time.Time {
+	return time.UnixMilli(timestamp).Add(-s.clockSkew())
+}
+
+// mayDiffer returns a test for the keys of a partition that have lost a record since the newest one that a replica has.
+// Some replicas may have removed a value for the lost one. Only the ledger knows which keys that were.
+func (a *actor) mayDiffer(id kafka.TopicIDPartition) func(key string, newestMs int64) bool {
+	return func(key string, newestMs int64) bool {
+		written := a.earliestTime(newestMs)
+		a.model.mu.Lock()
+		defer a.model.mu.Unlock()
+		h := a.model.historyByID[id]
+		if len(h.byKey[key]) == 0 {
+			return h.lost(anyOffset, written)
+		}
+		return h.lostKey(key, written)
+	}
 }
 
 func (a *actor) compareCopies(p sampled) error {
@@ -100,17 +125,14 @@ func (a *actor) compareCopies(p sampled) error {
 	if err := expectAborted(served[0], remote, remote.end, replaced); err != nil {
 		return err
 	}
-	if a.compactedAndLost(p.placed) {
-		return sameRecords(copies) // one replica may have removed a value for a later one that was then lost
-	}
 	if compacted {
-		return errors.Join(sameRecords(copies), sameLatestValues(served))
+		return errors.Join(sameRecords(copies), sameLatestValues(served, a.mayDiffer(p.id)))
 	}
-	return sameBatches(copies, a.deletedAtSource(p.placed))
+	return sameBatches(copies, a.mayResumeAt(p.placed))
 }
 
-// sameBatches checks that no copy has a gap above an offset, and that all have the same bytes where they overlap.
-func sameBatches(copies []logCopy, gapsBelow int64) error {
+// sameBatches checks that no copy has a gap that is not allowed, and that all have the same bytes where they overlap.
+func sameBatches(copies []logCopy, mayResumeAt func(offset int64) bool) error {
 	type found struct {
 		batch record.Batch
 		in    string
@@ -119,7 +141,7 @@ func sameBatches(copies []logCopy, gapsBelow int64) error {
 	for _, c := range copies {
 		next := c.start
 		for _, batch := range c.batches {
-			if batch.BaseOffset() > max(next, gapsBelow) || next > c.start && batch.BaseOffset() < next {
+			if base := batch.BaseOffset(); base > next && !mayResumeAt(base) || next > c.start && base < next {
 				return fmt.Errorf("%v continues after offset %d with %v", c, next, batch)
 			}
 			next = batch.NextOffset()
@@ -128,7 +150,7 @@ func sameBatches(copies []logCopy, gapsBelow int64) error {
 			}
 			known[batch.LastOffset()] = found{batch, c.where}
 		}
-		if max(next, gapsBelow) < c.end {
+		if next < c.end && !mayResumeAt(c.end) {
 			return fmt.Errorf("%v has no batch after offset %d", c, next)
 		}
 	}
@@ -155,7 +177,7 @@ func sameRecords(copies []logCopy) error {
 }
 
 // sameLatestValues checks that a read_committed consumer ends up with the same table, whichever replica it reads.
-func sameLatestValues(served []logCopy) error {
+func sameLatestValues(served []logCopy, mayDiffer func(key string, newestMs int64) bool) error {
 	var first map[string]storedRecord
 	start := slices.MaxFunc(served, func(a, b logCopy) int { return cmp.Compare(a.start, b.start) }).start
 	for i, c := range served {
@@ -178,7 +200,7 @@ func sameLatestValues(served []logCopy) error {
 			first = latest
 		}
 		for _, key := range slices.Concat(slices.Sorted(maps.Keys(first)), slices.Sorted(maps.Keys(latest))) {
-			if first[key] != latest[key] {
+			if first[key] != latest[key] && !mayDiffer(key, max(first[key].timestamp, latest[key].timestamp)) {
 				return fmt.Errorf("the latest record of key %q is %v on %v, and %v on %v", key, first[key], served[0],
 					latest[key], c)
 			}
@@ -190,13 +212,11 @@ func sameLatestValues(served []logCopy) error {
 // withKnownEpochs omits the remote batches before the first one that a replica has of their epoch. It may have copied
 // that part from the source of a link itself, after the source had compacted them away.
 func (a *actor) withKnownEpochs(p placed, r seenReplica, served logCopy) logCopy {
-	epochs := r.Epochs()
-	if topic, _ := a.newestImage().HeadingByID(p.id.ID); topic.Link != nil && len(epochs) > 0 && a.hasHoles(p.id.ID) {
-		served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
-			return batch.NextOffset() <= min(epochs[0].StartOffset, r.LocalStart) ||
-				batch.NextOffset() <= r.LocalStart && r.EpochAt(batch.BaseOffset()) < batch.LeaderEpoch()
-		})
-	}
+	epochs, compacted := r.Epochs(), a.compactedAtSource(p)
+	served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
+		return len(epochs) > 0 && batch.NextOffset() <= r.LocalStart && compacted(batch) &&
+			(batch.NextOffset() <= epochs[0].StartOffset || r.EpochAt(batch.BaseOffset()) < batch.LeaderEpoch())
+	})
 	return served
 }
 
@@ -267,7 +287,8 @@ func (a *actor) expectProducers(r seenReplica, served logCopy) error {
 func (s *simulation) lostBetween(id kafka.TopicIDPartition, kept, later int64) bool {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
-	return slices.ContainsFunc(s.model.historyByID[id].excuses, func(e *excuse) bool {
-		return e.from <= later && (kept < e.from || e.from == 0) // 0: the model does not know how much the bucket had
+	return s.model.historyByID[id].anyLoss(func(l *loss) bool {
+		// Below feature level 2, the model does not know how much the bucket had.
+		return !l.fromBucket && l.covers(later) && (kept < l.from || s.model.hadLowerLevel)
 	})
 }

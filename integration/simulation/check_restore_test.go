@@ -229,7 +229,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		topic, _ := img.Heading(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
 		if !deleted && !unsaved && !uploadedAfterDisabling(saved, log) {
-			a.expectRestoredLog(log, ends[log.name()], a.retainedFrom(img, log, ends[log.name()].Start))
+			a.expectRestoredLog(log, ends[log.name()], a.retainedFrom(restored, log, ends[log.name()]))
 		}
 	}
 	if b.configs != nil {
@@ -262,9 +262,10 @@ func (l restoredLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// retainedFrom returns the log start offset on a restored node, where retention may have run since the restore. Unless
-// the topic has retention.bytes, all records that it removed must have expired.
-func (a *actor) retainedFrom(img *image.Image, log remoteLog, restoredStart int64) int64 {
+// retainedFrom returns the log start offset on a restored node, where retention may have run since the restore. Each
+// record that it removed must have expired, or be followed by retention.bytes.
+func (a *actor) retainedFrom(node *firn.Node, log remoteLog, restored firn.RestoredPartition) int64 {
+	img := product.Inspect(node).Image()
 	topic, _ := img.HeadingByID(log.id.ID)
 	spec, found := img.PartitionByID(log.id)
 	config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
@@ -272,9 +273,17 @@ func (a *actor) retainedFrom(img *image.Image, log remoteLog, restoredStart int6
 		return 0
 	}
 	l, start := limitsOf(&config), spec.Tier.ShownStart()
+	kept := restored.Start
+	if l.bytes >= 0 {
+		now, _ := product.Inspect(node).Replica(log.id)
+		markers := max(now.End-restored.End, 0) * content{}.size()
+		a.model.mu.Lock()
+		kept = a.model.historyByID[log.id].followedBy(l.bytes-markers, kept, restored.End)
+		a.model.mu.Unlock()
+	}
 	for _, r := range log.records {
 		expired := l.ms >= 0 && r.timestamp <= time.Now().UnixMilli()-l.ms
-		if r.offset >= restoredStart && r.offset < start && l.bytes < 0 && !expired {
+		if r.offset >= kept && r.offset < start && !expired {
 			a.failf("%v starts at %d on the restored node, but its settings %+v keep %v", log.placed, start, l, r)
 		}
 	}
@@ -306,7 +315,9 @@ func (a *actor) expectRestoredLog(log remoteLog, restored firn.RestoredPartition
 		cancel()
 		a.must(fmt.Sprintf("read %v from the restored node up to %v", log.placed, wanted[0]), fetches.Err())
 		for _, got := range fetches.Records() {
-			read.end, read.records = got.Offset+1, append(read.records, got)
+			if got.Offset < restored.End { // the restored node may add markers
+				read.end, read.records = got.Offset+1, append(read.records, got)
+			}
 			// Beyond the checkpoint, a restore may find the output of a compaction that was not committed yet.
 			for len(wanted) > 0 && wanted[0].offset < got.Offset && wanted[0].offset >= restored.CheckpointEnd &&
 				a.mayBeCompacted(log.id, wanted[0].offset) {
@@ -342,13 +353,14 @@ func (a *actor) mayBeCompacted(id kafka.TopicIDPartition, offset int64) bool {
 }
 
 // expectRestoredOffsets checks that each offset is back, moved to the end of its log at most, or as the report says.
-// An offset in a linked topic must stay, since the link copies its records again.
+// An offset in a linked topic must stay, since the link copies its records again. So must the position of an import,
+// unless its topic comes back empty.
 func (a *actor) expectRestoredOffsets(
 	b *backup, report *firn.RestoreReport, img *image.Image, ends map[kafka.TopicPartition]firn.RestoredPartition,
 ) {
 	want := map[groupPartition]int64{}
 	for key, offset := range b.offsets {
-		if topic, _ := img.Heading(key.Topic); !topic.Linked() {
+		if topic, _ := img.Heading(key.Topic); !topic.Linked() && !kafka.IsImportPosition(key.group) {
 			offset = min(offset, ends[key.TopicPartition].End)
 		}
 		want[key] = offset
@@ -360,8 +372,14 @@ func (a *actor) expectRestoredOffsets(
 		}
 		want[key] = moved.Restored
 	}
+	startsAgain := func(key groupPartition, _ int64) bool {
+		topic, _ := img.Topic(key.Topic)
+		return kafka.IsImportPosition(key.group) && !topic.HasRemoteSegments()
+	}
+	maps.DeleteFunc(want, startsAgain)
 	a.within(time.Minute, "the committed offsets are back", func() error {
 		got, err := a.committedOffsets(kgo.SeedBrokers(restoredAddress))
+		maps.DeleteFunc(got, startsAgain)
 		if err == nil && !maps.Equal(got, want) {
 			err = fmt.Errorf("they are %v instead of %v", got, want)
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -25,16 +24,27 @@ func schemasAgree(a *actor) {
 		})
 	})
 	a.on(checking, func(a *actor) {
-		first := a.allSchemas(a.schemas.hosts[0])
+		first := a.withoutLostPurges(a.allSchemas(a.schemas.hosts[0]))
 		for _, host := range a.schemas.hosts {
-			all := a.allSchemas(host)
-			if !a.mayHaveLost(settings.RegistryTopic, 0) && !reflect.DeepEqual(all, first) {
+			if all := a.withoutLostPurges(a.allSchemas(host)); !slices.EqualFunc(all, first, sameVersion) {
 				a.failf("%s has the schemas %v, and %s has %v", a.schemas.hosts[0], first, host, all)
 			}
 		}
-		if !a.mayHaveLost(settings.RegistryTopic, 0) {
-			a.expectAcknowledged(first)
-		}
+		a.expectAcknowledged(first)
+	})
+}
+
+func sameVersion(one, other sr.SubjectSchema) bool { return reflect.DeepEqual(one, other) }
+
+// withoutLostPurges omits the subjects whose deletion may be lost. They may be back on the replicas that had not
+// compacted them away.
+func (a *actor) withoutLostPurges(all []sr.SubjectSchema) []sr.SubjectSchema {
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	return slices.DeleteFunc(all, func(v sr.SubjectSchema) bool {
+		return slices.ContainsFunc(a.schemas.purges, func(purge schemaChange) bool {
+			return purge.subject == v.Subject && a.model.lostChange(purge)
+		})
 	})
 }
 
@@ -56,15 +66,17 @@ func (a *actor) expectAcknowledged(all []sr.SubjectSchema) {
 		if other, known := ids[v.Schema.Schema]; known && other != v.ID {
 			a.failf("%s has the ids %d and %d", v.Schema.Schema, other, v.ID)
 		}
-		if slices.Contains(a.schemas.purged, v.ID) {
+		purged := func(p schemaChange) bool { return p.id == v.ID && !p.acknowledged.IsZero() }
+		if slices.ContainsFunc(a.schemas.purges, purged) {
 			a.failf("%+v was permanently deleted, and is back", v)
 		}
 		ids[v.Schema.Schema] = v.ID
 		versions[keptSchema{v.Subject, v.ID}]++
 	}
 	for _, kept := range a.schemas.kept {
-		if versions[kept] != 1 {
-			a.failf("%s has %d versions with the acknowledged id %d", kept.subject, versions[kept], kept.id)
+		if count := versions[kept.keptSchema]; count != 1 {
+			a.suspectUnless(func() bool { return count == 0 && a.model.lostChange(kept) },
+				"%s has %d versions with the acknowledged id %d", kept.subject, count, kept.id)
 		}
 	}
 }

@@ -64,8 +64,10 @@ func (q *queueLedger) delivered(a *actor, r *kgo.Record, asked time.Time) {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
 	if c, found := q.confirmed[queuedOf(r)]; found && !asked.Before(c.responded) {
-		a.model.suspect(a, func() bool { return a.model.lostSince(c.asked, offsetsTopic) || p.lost(r.Offset, r.Timestamp) },
-			"offset %d of %v is delivered again, %v after its acknowledgement was confirmed", r.Offset, p, asked.Sub(c.responded))
+		a.model.suspect(a, func() bool {
+			return a.model.lostState(offsetsTopic, shareGroupName, c.asked) || p.lost(r.Offset, r.Timestamp)
+		}, "offset %d of %v is delivered again, %v after its acknowledgement was confirmed", r.Offset, p,
+			asked.Sub(c.responded))
 	}
 }
 

@@ -27,7 +27,12 @@ func (l *lake) check(a *actor) {
 		result, err = l.export(a, client, false)
 		return err
 	})
-	rows := l.rows(a)
+	read := l.rows
+	if l.plain {
+		read = l.plainRows
+	}
+	rows := read(a)
+	a.sampleReplicas()
 	for i, p := range l.partitions() {
 		for _, waiting := range result.Waiting {
 			if waiting.Partition != p.number {
@@ -58,79 +63,98 @@ func (l *lake) rows(a *actor) map[int32][]*kgo.Record {
 		a.must("read "+key, err)
 		deleted, err := rewrite.Deleted(a.ended, table.Storage, &file, deletes[file.Path])
 		a.must("read the deletes of "+key, err)
-		rows, err := parquet.Read[struct {
-			Key       []byte    `parquet:"key,optional"`
-			Value     []byte    `parquet:"value,optional"`
-			Partition int32     `parquet:"partition"`
-			Offset    int64     `parquet:"offset"`
-			Time      time.Time `parquet:"timestamp,timestamp(microsecond)"`
-		}](bytes.NewReader(data), int64(len(data)))
-		a.must("decode "+key, err)
-		for i, row := range rows {
-			if !deleted.Has(int64(i)) {
-				all[row.Partition] = append(all[row.Partition], &kgo.Record{
-					Key: row.Key, Value: append([]byte(nil), row.Value...), Offset: row.Offset, Timestamp: row.Time,
-				})
-			}
-		}
+		addRows(a, all, key, data, deleted.Has)
 	}
 	return all
 }
 
-// judge requires that each row is a committed record, and is there once. It then looks for missing ones.
-func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
-	a.observer.mu.Lock()
-	// Otherwise the log start offset can move back below a gap, or a hold brings back records that were due.
-	gapsAreFinal := !a.observer.unusual[p.id.ID] && a.undoLimit > 0 && !a.has("legal-hold")
-	a.observer.mu.Unlock()
-	p.model.mu.Lock()
-	defer p.model.mu.Unlock()
-	lost := func() bool { return len(p.excuses) > 0 }
-	offsets, keys := map[int64]bool{}, map[string]int64{}
+// addRows adds the rows of a Parquet file, except those at deleted positions.
+func addRows(a *actor, all map[int32][]*kgo.Record, key string, data []byte, deleted func(position int64) bool) {
+	rows, err := parquet.Read[struct {
+		Key       []byte    `parquet:"key,optional"`
+		Value     []byte    `parquet:"value,optional"`
+		Partition int32     `parquet:"partition"`
+		Offset    int64     `parquet:"offset"`
+		Time      time.Time `parquet:"timestamp,timestamp(microsecond)"`
+	}](bytes.NewReader(data), int64(len(data)))
+	a.must("decode "+key, err)
+	for i, row := range rows {
+		if !deleted(int64(i)) {
+			all[row.Partition] = append(all[row.Partition], &kgo.Record{
+				Key: row.Key, Value: append([]byte(nil), row.Value...), Offset: row.Offset, Timestamp: row.Time,
+			})
+		}
+	}
+}
+
+// judgeRows requires that each row is a committed record, and is there once. A range that was lost may be exported
+// again. It returns the rows, and the offset of each key. It needs the model's mutex.
+func (l *lake) judgeRows(a *actor, p *partition, rows []*kgo.Record) (exported map[queued]bool, keys map[string]int64) {
+	exported, keys = map[queued]bool{}, map[string]int64{}
 	for _, row := range rows {
 		w := p.observe(a, row, &fact{how: "exported"})
 		if w.transaction != nil {
 			w.transaction.decide(a, true, fmt.Sprintf("offset %d of %v is in the table", row.Offset, p))
 		}
+		again := func() bool { return p.inLostRange(row.Offset) }
 		if l.erased[rowPlace{p.number, row.Offset}] {
-			p.model.suspect(a, lost, "the table has offset %d of %v, which was erased from it", row.Offset, p)
+			p.model.suspect(a, again, "the table has offset %d of %v, which was erased from it", row.Offset, p)
 		}
-		if offsets[row.Offset] {
-			p.model.suspect(a, lost, "the table has offset %d of %v twice", row.Offset, p)
+		if exported[queuedOf(row)] {
+			p.model.suspect(a, again, "the table has offset %d of %v twice", row.Offset, p)
 		}
 		if other, twice := keys[w.key]; twice && l.layout.Upserts() {
 			a.failf("the table has the key %q of %v at the offsets %d and %d", w.key, p, other, row.Offset)
 		}
-		offsets[row.Offset], keys[w.key] = true, row.Offset
+		exported[queuedOf(row)], keys[w.key] = true, row.Offset
 	}
+	return exported, keys
+}
+
+// judge requires a row for each committed record that was not lost, also at a reused offset.
+func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
+	a.observer.mu.Lock()
+	// Otherwise the log start offset can move back below a gap, or a hold brings back records that were due.
+	gapsAreFinal := !l.plain && !a.observer.unusual[p.id.ID] && a.undoLimit > 0 && !a.has("legal-hold")
+	a.observer.mu.Unlock()
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	exported, keys := l.judgeRows(a, p, rows)
 	readable, replaced := map[int64]bool{}, map[string]bool{}
 	for _, r := range log.records {
 		readable[r.Offset] = true
 		p.observe(a, r, &fact{how: "read", at: log.asked})
 	}
-	removed := log.end
+	removed := p.removable
 	if gapsAreFinal && p.spec.Tier != nil {
 		removed = max(log.start, p.spec.Tier.ShownStart())
 	}
-	for offset := log.end - 1; offset >= 0; offset-- {
-		f := p.factAt(offset)
-		if f == nil || f.control || f.transaction != nil && f.transaction.committed == "" && !readable[offset] {
+	for _, f := range slices.Backward(p.factsIn(0, log.end)) {
+		offset := f.offset
+		if f.control || f.transaction != nil && f.transaction.committed == "" && !readable[offset] {
 			continue
 		}
-		applied := offsets[offset]
+		applied := exported[queued{offset, f.content}]
 		if at, has := keys[f.key]; l.layout.Upserts() { // the ledger may not know a later tombstone that is gone
-			applied = has && at >= offset || replaced[f.key] || !has && (f.tombstone || !readable[offset])
+			row := p.factAt(at)
+			newer := has && at > offset && exported[queued{at, row.content}] && !p.lost(at, row.at)
+			applied = applied || newer || replaced[f.key] || !has && (f.tombstone || !readable[offset]) ||
+				p.lostKey(f.key, f.sent())
 			replaced[f.key] = true
 		}
 		if _, erased := l.erased[rowPlace{p.number, offset}]; erased || applied || p.mayBeCompacted(offset) || l.inGap(p, offset, removed) {
 			continue
 		}
-		p.model.suspect(a, func() bool { return lost() || f.transaction != nil && f.transaction.excused() },
-			"the table lacks offset %d of %v, which was %s as %v; its gaps are %v", offset, p, f.how, f.write, l.gaps)
+		p.model.suspect(a, func() bool {
+			// Nothing shows a divergence among offsets that were deleted before the next run.
+			return !readable[offset] && p.lost(offset, f.at) ||
+				offset < p.removable && p.mayReuse(offset, time.Time{}) ||
+				f.transaction != nil && f.transaction.excused()
+		}, "the table lacks offset %d of %v, which was %s as %v; its gaps are %v", offset, p, f.how, f.write, l.gaps)
 	}
 }
 
-// inGap reports whether a reported gap has an offset, and starts at a record that is still removed.
+// inGap reports whether a reported gap has an offset, and starts below those that were removed.
 func (l *lake) inGap(p *partition, offset, removed int64) bool {
 	return slices.ContainsFunc(l.gaps, func(gap export.Range) bool {
 		return gap.Partition == p.number && gap.From <= offset && offset < gap.To && gap.From < removed

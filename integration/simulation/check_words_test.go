@@ -37,7 +37,8 @@ func alarms() []alarm {
 		{"stopped uploading to tiered storage and deleting from it", nil},
 		{"remote segment is corrupt or missing", namesDamagedObject},
 		{"bucket verification found a problem", func(a *actor, n *node, record slog.Record) bool {
-			return attribute(record, "finding") == "unknown" && a.observer.wasReset() || namesDamagedObject(a, n, record)
+			return attribute(record, "finding") == "unknown" && a.isLeftover(attribute(record, "key")) ||
+				namesDamagedObject(a, n, record)
 		}},
 	}
 }
@@ -103,12 +104,12 @@ func (a *actor) loggedPartitionIs(record slog.Record, matches func(*history) boo
 // excusedSince returns the time before which a fault excuses no alarm: the cluster has been calm for long enough since.
 func (s *simulation) excusedSince() time.Time { return s.lastCalm(15 * s.session) }
 
-// diskHarmed reports whether a disk of the node has recently failed, lost flushed data or been full.
-func diskHarmed(a *actor, n *node, _ slog.Record) bool {
+// diskHarmed reports whether a disk of the node has recently failed, lost flushed data or been full, or whether the
+// line is about a log that was damaged on it.
+func diskHarmed(a *actor, n *node, record slog.Record) bool {
 	since := a.excusedSince()
-	latent := a.has("corrupt-log") || a.has("removed-directory") // a broker may notice their damage at any later time
 	return slices.ContainsFunc(a.conditions(), func(c condition) bool {
-		recent := c.until.IsZero() || !c.until.Before(since)
-		return c.node == n && (c.kind == diskFailed && (recent || latent) || c.kind == diskFull && recent)
-	})
+		return c.node == n && (c.kind == diskFailed || c.kind == diskFull) &&
+			(c.until.IsZero() || !c.until.Before(since))
+	}) || a.loggedPartitionIs(record, func(h *history) bool { return h.corrupt[n.brokerID()] })
 }

@@ -29,7 +29,7 @@ func corruptLog(e *episode) {
 				at := oneOf(e.random, inFirstBatch, len(data)-1)
 				e.tracef("byte %d of %s on %v is corrupt", at, name, n)
 				e.flipByte(n, name, at)
-				e.keepBackup(directory, func() { e.flipByte(n, name, at) })
+				e.keepBackup(n, directory, func() { e.flipByte(n, name, at) })
 			}
 		}
 		e.pause()

@@ -21,7 +21,7 @@ func lostMarker(e *episode) {
 	}
 	client := e.producer(kgo.TransactionalID(e.path), kgo.TransactionTimeout(20*e.session))
 	defer client.Close()
-	txn := &transaction{model: &e.model, name: e.path, begun: time.Now(), partitions: []*partition{p}}
+	txn := &transaction{model: &e.model, id: e.path, name: e.path, begun: time.Now(), partitions: []*partition{p}}
 	if err := e.openTransaction(client, txn); err != nil {
 		e.tracef("failed to open a transaction: %v", err)
 		return

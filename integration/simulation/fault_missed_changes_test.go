@@ -51,9 +51,11 @@ func (e *episode) redrawSettings(name string, to *node) {
 	}
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.Resources = append(request.Resources, resource)
+	end := e.alterations.begin(name, settings)
 	response, err := operateOn[*kmsg.IncrementalAlterConfigsResponse](e.actor, to, request)
 	if err == nil {
 		err = responseError(response.Resources[0].ErrorCode, response.Resources[0].ErrorMessage)
 	}
+	end(err)
 	e.tracef("altered %s to %v: %v", name, settings, err)
 }

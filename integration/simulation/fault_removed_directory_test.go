@@ -20,7 +20,7 @@ func removedDirectory(e *episode) {
 		aside := fmt.Sprint(machine.DataDir, "/removed-", time.Now().UnixNano())
 		e.must("remove "+directory, n.files().Rename(directory, aside))
 		e.must("sync the removal", n.files().SyncDir(machine.DataDir))
-		e.keepBackup(directory, func() {
+		e.keepBackup(n, directory, func() {
 			e.must("put back "+directory, n.files().Rename(aside, directory))
 			e.must("sync "+directory, n.files().SyncDir(path.Dir(directory)))
 		})

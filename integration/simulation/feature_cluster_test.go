@@ -10,9 +10,10 @@ func cluster(a *actor) {
 	for range 3 {
 		a.addNode(true, true)
 	}
-	a.session = oneOf(a.random, time.Second, time.Second, 2*time.Second)
 	if a.has("long-session") {
 		a.session = longSession
+	} else if !a.defaultTimers {
+		a.session = oneOf(a.random, time.Second, time.Second, 2*time.Second)
 	}
 	a.set(
 		"firn.early.failover.enable=false", // a feature of its own

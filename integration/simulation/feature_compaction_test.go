@@ -25,7 +25,7 @@ func compactedJournals(a *actor) {
 			admin := a.admin()
 			defer admin.Close()
 			for ; !a.over(); time.Sleep(3 * time.Second) {
-				if _, err := alterTopic(admin, name, []string{"internal.segment.bytes=3000"}); err == nil {
+				if err := a.alterTopic(admin, name, []string{"internal.segment.bytes=3000"}); err == nil {
 					return
 				}
 			}

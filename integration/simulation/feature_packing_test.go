@@ -44,9 +44,10 @@ func packObjects(a *actor) {
 				continue
 			}
 			topic := oneOf(a.random, tiered...).name.Topic
-			_, _ = alterTopic(admin, topic, []string{setting(settings.RemotePack, true)}) // else the next request fails
+			_ = a.alterTopic(admin, topic, []string{setting(settings.RemotePack, true)}) // else the next request fails
 			packBriefly(a, topic)
-			_, _ = alterTopic(admin, topic, []string{setting(settings.RemotePack, a.random.IntN(4) == 0)}) // either will do
+			packs := a.random.IntN(4) == 0
+			_ = a.alterTopic(admin, topic, []string{setting(settings.RemotePack, packs)}) // either will do
 		}
 	})
 }
@@ -106,7 +107,7 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 		if after, err = a.readIfPacked(p, before.end); err == nil {
 			return nil
 		}
-		_, alterErr := alterTopic(admin, p.name().Topic, []string{setting(settings.RemotePack, true)})
+		alterErr := a.alterTopic(admin, p.name().Topic, []string{setting(settings.RemotePack, true)})
 		packErr := a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPack+"/"+p.name().Topic, "", nil)
 		time.Sleep(time.Second)
 		return errors.Join(err, alterErr, packErr)
@@ -114,7 +115,7 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 	if a.hasHoles(p.id.ID) {
 		return // the log cleaner may have removed records meanwhile
 	}
-	if err := sameBatches([]logCopy{before, after}, a.deletedAtSource(p.placed)); err != nil {
+	if err := sameBatches([]logCopy{before, after}, a.mayResumeAt(p.placed)); err != nil {
 		a.failf("packing has changed %v: %v", p.placed, err)
 	}
 	for _, aborted := range before.aborted {

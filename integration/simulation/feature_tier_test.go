@@ -22,6 +22,9 @@ func tieredStorage(a *actor) {
 		setting("firn.tier.cache.bytes", oneOf(a.random, 0, 16<<20)),
 	)
 	a.undoLimit = oneOf(a.random, 0, 3*time.Second, 20*time.Second, 20*time.Second, 20*time.Second, longestWait)
+	if a.defaultTimers {
+		a.undoLimit = defaultUndoLimit
+	}
 	a.set(setting("firn.tier.undo.ms", a.undoLimit.Milliseconds()))
 	a.vary(func(random *rand.Rand) []string {
 		// The local limits are below all limits of shortRetention. −2 follows those.

@@ -3,6 +3,7 @@ package simulation
 // features shape the cluster and its settings.
 func features() []part {
 	return []part{
+		{name: "default-timers", chance: 0.1, excludes: needShortTimers(), begin: defaultTimers},
 		{name: "cluster", chance: 1, begin: cluster},
 		{name: "model", chance: 1, begin: followCluster},
 		{name: "topics", chance: 1, begin: drawTopics},

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,8 +18,9 @@ import (
 type ledger struct {
 	writes  map[content]*write
 	byKey   map[string][]*write
-	facts   []*fact // by offset; nil where nothing is known
-	largest int64   // no batch has more bytes for each of its records
+	facts   []*fact           // ordered by offset
+	former  map[int64][]*fact // by offset: those that were cut off or replaced
+	largest int64             // no batch has more bytes for each of its records
 }
 
 // content identifies a record.
@@ -66,17 +68,59 @@ type origin struct {
 // fact is a write that was acknowledged with acks=all or returned to a consumer.
 type fact struct {
 	*write
-	how   string
-	at    time.Time // it was committed at some time after this
-	noted time.Time // it was committed at some time before this
-	bytes int64     // its share of its batch; 0 if that is not known
+	offset int64
+	how    string
+	at     time.Time // it was committed at some time after this
+	noted  time.Time // it was committed at some time before this
+	bytes  int64     // its share of its batch; 0 if that is not known
 }
 
+func newLedger() ledger {
+	return ledger{writes: map[content]*write{}, byKey: map[string][]*write{}, former: map[int64][]*fact{}}
+}
+
+// indexOf returns the position of the first fact at or above an offset.
+func (l *ledger) indexOf(offset int64) int {
+	at, _ := slices.BinarySearchFunc(l.facts, offset, func(f *fact, to int64) int { return cmp.Compare(f.offset, to) })
+	return at
+}
+
+// factAt returns nil if nothing is known.
 func (l *ledger) factAt(offset int64) *fact {
-	if offset >= int64(len(l.facts)) {
-		return nil
+	if at := l.indexOf(offset); at < len(l.facts) && l.facts[at].offset == offset {
+		return l.facts[at]
 	}
-	return l.facts[offset]
+	return nil
+}
+
+// factsIn returns the facts in [from, to). Nothing may loop over the offsets themselves, because of gaps.
+func (l *ledger) factsIn(from, to int64) []*fact {
+	return l.facts[l.indexOf(from):l.indexOf(max(from, to))]
+}
+
+// end returns the offset after the last fact.
+func (l *ledger) end() int64 {
+	if len(l.facts) == 0 {
+		return 0
+	}
+	return l.facts[len(l.facts)-1].offset + 1
+}
+
+// reused reports whether an offset that a client has seen was given to another record. Markers do not count as one.
+func (l *ledger) reused(offset int64) bool {
+	now := l.factAt(offset)
+	return now != nil && !now.control &&
+		slices.ContainsFunc(l.former[offset], func(f *fact) bool { return f.write != now.write })
+}
+
+// forgetFrom removes the facts from an offset on. It needs the model's mutex.
+func (l *ledger) forgetFrom(offset int64) {
+	l.facts = l.facts[:l.indexOf(offset)]
+	for _, w := range l.writes {
+		if w.highest >= offset {
+			w.highest = -1
+		}
+	}
 }
 
 // sizeAt is an upper bound of the bytes that an offset takes in the log.
@@ -84,7 +128,7 @@ func (l *ledger) sizeAt(offset int64) int64 {
 	if f := l.factAt(offset); f != nil && f.bytes > 0 {
 		return f.bytes
 	}
-	return l.largest
+	return max(l.largest, content{}.size())
 }
 
 func (l *ledger) add(c content, from origin) *write {
@@ -138,7 +182,7 @@ func (h *history) observe(a *actor, record *kgo.Record, now *fact) *write {
 	if w.rejected != nil {
 		a.failf("offset %d of %v was %s as %v, which was rejected with %v", offset, h.name, now.how, c, w.rejected)
 	}
-	if now.write, now.noted = w, time.Now(); now.at.IsZero() && !c.control {
+	if now.write, now.offset, now.noted = w, offset, time.Now(); now.at.IsZero() && !c.control {
 		now.at = w.sent()
 	}
 	// A replica does not know a producer whose records were all removed before it copied the log.
@@ -147,25 +191,48 @@ func (h *history) observe(a *actor, record *kgo.Record, now *fact) *write {
 			"%v is at the offsets %d and %d of %v", c, first, offset, h.name)
 	}
 	w.highest = max(w.highest, offset)
-	for int64(len(h.facts)) <= offset {
-		h.facts = append(h.facts, nil)
-	}
-	switch before := h.facts[offset]; {
+	h.keep(a, now)
+	return w
+}
+
+// keep stores a fact, unless its offset has a more recent one.
+func (h *history) keep(a *actor, now *fact) {
+	at := h.indexOf(now.offset)
+	switch before := h.factAt(now.offset); {
 	case before == nil:
-		h.facts[offset] = now
-	case before.write == w:
+		for _, gone := range h.former[now.offset] {
+			h.judgeReuse(a, gone, now)
+		}
+		h.facts = slices.Insert(h.facts, at, now)
+	case before.write == now.write:
 		before.bytes = max(before.bytes, now.bytes)
 		if now.at.After(before.at) {
 			before.at = now.at
 		}
+		return
 	default:
-		h.model.suspect(a, func() bool { return h.lost(offset, before.at) || h.lost(offset, now.at) },
-			"offset %d of %v was %s as %v, and is now %s as %v", offset, h.name, before.how, before.write, now.how, c)
-		if now.at.After(before.at) {
-			h.facts[offset] = now
+		if h.judgeReuse(a, before, now); now.at.After(before.at) {
+			h.facts[at], now = now, before
 		}
+		h.former[now.offset] = append(h.former[now.offset], now)
 	}
-	return w
+	if h.reused(now.offset) {
+		a.reach(offsetReused, 1)
+	}
+}
+
+// judgeReuse suspects two records at one offset. A marker may take a lost offset even where records may not.
+func (h *history) judgeReuse(a *actor, before, now *fact) {
+	if before.write == now.write {
+		return
+	}
+	allowed := h.mayReuse
+	if before.control || now.control {
+		allowed = h.lost
+	}
+	h.model.suspect(a, func() bool { return allowed(now.offset, before.at) || allowed(now.offset, now.at) },
+		"offset %d of %v was %s as %v, and is now %s as %v", now.offset, h.name, before.how, before.write, now.how,
+		now.write)
 }
 
 // contents is what a partition holds in a range of offsets, with control records.
@@ -210,16 +277,17 @@ func (h *history) judgeGap(a *actor, c contents, from, to int64) {
 	if !c.undone {
 		from = max(from, h.removable)
 	}
-	for offset := from; offset < to; offset++ {
-		f := h.factAt(offset)
-		if f == nil || h.mayBeCompacted(offset) {
+	for _, f := range h.factsIn(from, to) {
+		offset := f.offset
+		if h.mayBeCompacted(offset) {
 			continue
 		}
-		if f.transaction != nil && (c.committedOnly || h.wasCompactedSince(f.sent())) {
+		gone := func() bool { return h.lost(offset, f.at) || h.lost(offset, c.asked) }
+		if f.transaction != nil && (c.committedOnly || h.wasCompactedSince(f.sent())) && !gone() {
 			f.transaction.decide(a, false, fmt.Sprintf("offset %d of %v is not visible", offset, h.name))
 			continue
 		}
-		h.model.suspect(a, func() bool { return h.lost(offset, f.at) || h.lost(offset, c.asked) },
+		h.model.suspect(a, gone,
 			"offset %d of %v was %s as %v, and is missing from [%d, %d)", offset, h.name, f.how, f.write, c.start, c.end)
 	}
 }
@@ -256,10 +324,10 @@ func (p *partition) judgeLogStart(a *actor, start int64, where string) {
 func (p *partition) judgeEnd(a *actor, end int64, asked time.Time) {
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
-	for offset := end; offset < int64(len(p.facts)); offset++ {
-		if f := p.facts[offset]; f != nil && (asked.IsZero() || f.noted.Before(asked)) {
-			p.model.suspect(a, func() bool { return p.lost(offset, f.at) },
-				"offset %d of %v was %s as %v, and the log ends at %d", offset, p, f.how, f.write, end)
+	for _, f := range p.factsIn(end, anyOffset) {
+		if asked.IsZero() || f.noted.Before(asked) {
+			p.model.suspect(a, func() bool { return p.lost(f.offset, f.at) },
+				"offset %d of %v was %s as %v, and the log ends at %d", f.offset, p, f.how, f.write, end)
 		}
 	}
 }
@@ -278,14 +346,14 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 			found[w.key] = record.Offset
 		}
 	}
-	for offset := max(c.start, p.removable); offset < c.end; offset++ {
-		if f := p.factAt(offset); f != nil && !f.control && (f.transaction == nil || f.transaction.committed != "") {
-			latest[f.key] = offset
+	for _, f := range p.factsIn(max(c.start, p.removable), c.end) {
+		if !f.control && (f.transaction == nil || f.transaction.committed != "") {
+			latest[f.key] = f.offset
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(latest)) {
 		offset := latest[key]
-		f := p.facts[offset]
+		f := p.factAt(offset)
 		at, present := found[key]
 		deleted := f.tombstone || slices.ContainsFunc(p.byKey[key], func(w *write) bool {
 			return w.tombstone && p.mayFollow(w, offset)
@@ -294,7 +362,7 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 			continue
 		}
 		p.model.suspect(a, func() bool {
-			return p.lost(anyOffset, f.sent()) || f.transaction != nil && f.transaction.excused()
+			return p.lostKey(key, f.sent()) || f.transaction != nil && f.transaction.excused()
 		}, "the latest record of a key of %v was %s at offset %d as %v. [%d, %d) has the key: %t, at offset %d", p, f.how,
 			offset, f.write, c.start, c.end, present, at)
 	}
@@ -306,66 +374,21 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 // Uploads wait for the last stable offset, so one below the remote end is outdated too.
 func (h *history) replacedAbove(c contents, key string) bool {
 	outdated := c.committedOnly && h.spec.Tier != nil && c.end < h.spec.Tier.End
-	for offset := max(c.end, c.highWatermark); offset < int64(len(h.facts)) && !outdated; offset++ {
-		f := h.facts[offset]
-		outdated = f != nil && f.noted.Before(c.asked) && !h.lost(offset, f.at)
-	}
+	outdated = outdated || slices.ContainsFunc(h.factsIn(max(c.end, c.highWatermark), anyOffset), func(f *fact) bool {
+		return f.noted.Before(c.asked) && !h.lost(f.offset, f.at)
+	})
 	return outdated && slices.ContainsFunc(h.byKey[key], func(w *write) bool { return h.mayFollow(w, c.end-1) })
-}
-
-// transaction is visible as a whole or not at all.
-type transaction struct {
-	model      *model
-	name       string
-	begun      time.Time
-	partitions []*partition
-
-	// reusesEpoch: a coordinator that lost its state has handed out the producer epoch again. Brokers may then take a
-	// batch for a retry of an earlier one.
-	reusesEpoch bool
-
-	mayCommit          bool   // its producer has asked for a commit
-	committed, aborted string // the first evidence of each outcome
-}
-
-const (
-	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
-)
-
-// excused reports whether a record, a marker or the coordinator's state of the transaction was allowed to be lost.
-func (t *transaction) excused() bool {
-	return t.reusesEpoch || t.model.lostSince(t.begun, transactionsTopic) ||
-		slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.lost(anyOffset, t.begun) })
-}
-
-// decide takes evidence of the outcome. It needs the model's mutex.
-func (t *transaction) decide(a *actor, committed bool, evidence string) {
-	switch {
-	case committed && t.committed == "":
-		t.committed = evidence
-	case !committed && t.aborted == "":
-		t.aborted = evidence
-	default:
-		return
-	}
-	a.tracef("transaction %s: %s", t.name, evidence)
-	if committed && !t.mayCommit {
-		t.model.suspect(a, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
-	} else if t.committed != "" && t.aborted != "" {
-		t.model.suspect(a, t.excused, "transaction %s is partial: %s, but %s", t.name, t.committed, t.aborted)
-	}
 }
 
 func TestOnlyAnOutdatedHighWatermarkExplainsAMissingKey(t *testing.T) {
 	noted := time.Unix(100, 0)
 	h := &history{
 		spec:   &image.Partition{Tier: &image.TierState{End: 2}},
-		ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+		ledger: newLedger(),
 	}
 	for offset, key := range []string{"replaced", "single", "replaced"} {
 		w := h.add(content{key: key, timestamp: int64(offset)}, origin{})
-		w.highest, h.facts = int64(offset), append(h.facts, &fact{write: w, noted: noted})
+		w.highest, h.facts = int64(offset), append(h.facts, &fact{write: w, offset: int64(offset), noted: noted})
 	}
 	before, after := noted.Add(-time.Second), noted.Add(time.Second)
 	for _, c := range []struct {

@@ -1,11 +1,12 @@
 package simulation
 
 import (
-	"math"
+	"maps"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -15,11 +16,22 @@ import (
 // lossHistory says when docs/reference/guarantees.md allows a partition to lose committed records: after an unclean election,
 // and when every replica that the partition counts on has lost them.
 type lossHistory struct {
-	excuses      []*excuse
+	losses       []*loss
 	damaged      map[kafka.BrokerID]*damage // replicas that have lost something, until they are in sync again
+	corrupt      map[kafka.BrokerID]bool    // replicas with damage that their brokers may notice at any later time
 	flushed      map[kafka.BrokerID]int64   // as last sampled
 	uncleanUntil time.Time                  // an operator's request for an unclean election may act until then
 	unflushed    unflushedCommits
+
+	// These fields are lower bounds, from samples.
+	committed int64                    // the high watermark of the current log
+	intact    map[kafka.BrokerID]int64 // the offset below which each replica has that log on its disk
+	elections []storage.EpochEntry     // the first offset at which each leader's log may differ from the one before
+
+	ends       []timedOffset // when the log was last seen not to have passed each offset
+	linked     bool          // so its log has the leader epochs of the source, and follows its truncations
+	mayHaveGap bool
+	gaps       []gap
 
 	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
 	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone
@@ -50,13 +62,6 @@ func TestOnlyRecordsCommittedBeforeTheISRShrankMayBeUnflushed(t *testing.T) {
 			t.Errorf("%+v: got %d", step, u.end)
 		}
 	}
-}
-
-// excuse permits the loss of the records from an offset on that were committed before the loss had settled.
-type excuse struct {
-	from    int64
-	epoch   kafka.LeaderEpoch // the last one before the loss
-	settled time.Time         // when a later leader had replaced all earlier ones; zero until then
 }
 
 // damage is the loss of one replica.
@@ -92,7 +97,9 @@ func (a *actor) noteDamage(kind lossKind, n *node) {
 			continue
 		}
 		d := &damage{kind: kind}
-		if kind != lostDisk {
+		if kind == lostDisk {
+			delete(h.intact, id)
+		} else {
 			seen := m.observed[n]
 			if seen != nil && flushesBeforeCommit(seen.image, h.id, id) && h.flushed[id] >= h.unflushed.end {
 				continue
@@ -199,7 +206,28 @@ func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
 	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || !h.model.hadLowerLevel) {
 		from = max(from, tier.End)
 	}
-	h.excuses = append(h.excuses, &excuse{from: from, epoch: epoch})
+	h.addLoss(&loss{from: from, epoch: epoch})
+}
+
+// noteCorruption tells the model that the files of a replica, named as its directory, are damaged.
+func (s *simulation) noteCorruption(n *node, name string) {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	for _, h := range s.model.histories {
+		if h.name.String() == name {
+			h.corrupt[n.brokerID()] = true
+		}
+	}
+}
+
+// keepsLog reports whether nothing but a new leader gives a replica a reason to discard committed records. The follower
+// of a log with holes may fetch them again from its saved high watermark.
+func (h *history) keepsLog(id kafka.BrokerID) bool {
+	_, registered := h.model.newest.Broker(id)
+	holes := !h.compacted.IsZero() || h.mayHaveGap ||
+		slices.ContainsFunc(h.model.erasures, func(e *erasure) bool { return e.topic == h.id.ID })
+	return registered && slices.Contains(h.spec.Replicas, id) && !h.corrupt[id] && !h.linked && !holes &&
+		h.disabled.IsZero()
 }
 
 // allowUnclean tells the model that an operator is about to request an unclean election.
@@ -217,13 +245,17 @@ func (s *simulation) allowUnclean(topic string, partition int32, within time.Dur
 func (h *history) followLeadership(before *image.Partition) {
 	m, spec := h.model, h.spec
 	m.hadLowerLevel = m.hadLowerLevel || m.newest.FeatureLevel(command.Feature) < command.Level2
+	maps.DeleteFunc(h.intact, func(id kafka.BrokerID, _ int64) bool { return !h.keepsLog(id) })
 	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
 			spec.Epoch == before.Epoch+1 // no node reports elections while all of them are starting
 		if !clean && (time.Now().Before(h.uncleanUntil) || h.inEffect(func(l limits) bool { return l.unclean })) {
-			h.permitLoss(0, spec.Epoch-1)
+			h.permitLoss(h.intact[leader], spec.Epoch-1)
 		}
 		h.followComparison(before)
+	}
+	if spec.Leader != kafka.NoBroker && (spec.Epoch != before.Epoch || len(before.Replicas) == 0) {
+		h.followElection()
 	}
 	h.followRemoval(before)
 	for id, d := range h.damaged {
@@ -279,9 +311,35 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica, s
 		}
 	}
 	h.noteLeaderOf(oldest)
-	for _, e := range h.excuses {
-		if e.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > e.epoch {
-			e.settled = time.Now()
+	for _, l := range h.losses {
+		if l.settled.IsZero() && h.spec.Leader != kafka.NoBroker && oldest > l.epoch {
+			l.settled = time.Now()
+		}
+	}
+}
+
+// sampleProgress notes how far the log and its replicas had come, in a sample that was begun at a time.
+func (h *history) sampleProgress(replicas map[kafka.BrokerID]broker.Replica, begun time.Time) {
+	current := func(id kafka.BrokerID) bool {
+		r, found := replicas[id]
+		return found && r.Err == nil && r.LeaderEpoch == h.spec.Epoch && h.damaged[id] == nil
+	}
+	if !current(h.spec.Leader) {
+		return
+	}
+	leader := replicas[h.spec.Leader]
+	if last := len(h.ends) - 1; last >= 0 && h.ends[last].offset >= leader.End {
+		h.ends[last].at = begun
+	} else {
+		h.ends = append(h.ends, timedOffset{leader.End, begun})
+	}
+	if h.linked {
+		return
+	}
+	h.committed = leader.HighWatermark
+	for _, id := range h.spec.ISR {
+		if r := replicas[id]; current(id) && h.keepsLog(id) {
+			h.intact[id] = min(h.committed, r.HighWatermark, r.Flushed)
 		}
 	}
 }
@@ -292,30 +350,4 @@ func (h *history) noteLeaderOf(epoch kafka.LeaderEpoch) {
 	if epoch < h.spec.Epoch && time.Since(h.epochSince) > propagation {
 		h.lastStale = time.Now()
 	}
-}
-
-// anyOffset stands for the offset of a record that is not known.
-const anyOffset = math.MaxInt64
-
-// lost reports whether a record that was committed at a time was allowed to be lost afterwards.
-func (h *history) lost(offset int64, at time.Time) bool {
-	return slices.ContainsFunc(h.excuses, func(e *excuse) bool {
-		return offset >= e.from && (e.settled.IsZero() || !at.After(e.settled))
-	})
-}
-
-// lostSince is lost for any record of some topics. It needs mu.
-func (m *model) lostSince(at time.Time, topics ...string) bool {
-	return slices.ContainsFunc(m.histories, func(h *history) bool {
-		return slices.Contains(topics, h.name.Topic) && h.lost(anyOffset, at)
-	})
-}
-
-// mayHaveLost reports whether a partition has ever been allowed to lose committed records.
-func (s *simulation) mayHaveLost(topic string, partition int32) bool {
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool {
-		return h.name.Partition == partition && len(h.excuses) > 0
-	})
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // model says what each partition must contain. Clients report what they wrote and read (ledger_test.go), and the
-// metadata shows what the settings (removal_test.go) and the faults (loss_test.go) allow to be missing.
+// metadata shows what the settings (removal_test.go) and the faults (loss_test.go) allow to be missing. lost_test.go
+// has the offsets that those faults have taken.
 type model struct {
 	// variations are the topic settings that features draw. They are registered while configuring.
 	variations []variation
@@ -70,9 +71,10 @@ func (m *model) historyOf(topic string, id kafka.TopicIDPartition) *history {
 func (m *model) newHistory(topic string, id kafka.TopicIDPartition) *history {
 	return &history{
 		model: m, id: id, name: kafka.TopicPartition{Topic: topic, Partition: id.Partition}, spec: &image.Partition{},
-		ledger: ledger{writes: map[content]*write{}, byKey: map[string][]*write{}},
+		ledger: newLedger(),
 		lossHistory: lossHistory{
 			damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{},
+			corrupt: map[kafka.BrokerID]bool{}, intact: map[kafka.BrokerID]int64{},
 			fencedEligible: map[kafka.BrokerID]time.Time{},
 		},
 	}
@@ -100,11 +102,16 @@ func followCluster(a *actor) {
 	})
 	a.behind.Go(func() {
 		for !a.since(dismantling) {
+			interval := 500 * time.Millisecond
+			if a.defaultTimers && a.quiet() {
+				interval = quietCheckInterval
+			}
 			select {
 			case <-m.changed:
-			case <-time.After(500 * time.Millisecond):
+			case <-time.After(interval):
 			}
 			a.sampleReplicas()
+			a.measureLosses()
 			a.reportDoubts(doubtTimeout)
 		}
 	})
@@ -131,7 +138,9 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			if h.spec = spec; spec.Epoch != before.Epoch {
 				h.epochSince = time.Now()
 			}
+			h.linked = topic.Linked()
 			h.followISR()
+			h.followCeiling()
 			h.followSettings(topic.Configs, before)
 			h.followLeadership(before)
 			h.followEligible()
@@ -160,7 +169,7 @@ func (a *actor) sampleReplicas() {
 	m.mu.Lock()
 	observed := maps.Clone(m.observed)
 	m.mu.Unlock()
-	nodes, fresh := a.nodes(), map[*node][]broker.Replica{}
+	nodes, fresh, begun := a.nodes(), map[*node][]broker.Replica{}, time.Now()
 	for _, n := range nodes { // without mu, since a node may call apply while it holds a lock
 		if seen := observed[n]; seen != nil && n.serving() == seen.node {
 			fresh[n] = broker.Inspect(seen.node).Replicas()
@@ -192,6 +201,7 @@ func (a *actor) sampleReplicas() {
 	}
 	for _, h := range m.histories {
 		h.sampleLeadership(samples[h], stopping[h])
+		h.sampleProgress(samples[h], begun)
 		h.sampleRemoval(a, samples[h])
 	}
 }
@@ -242,12 +252,16 @@ func (s *simulation) reportDoubts(age time.Duration) {
 	}
 }
 
-// suspectUnlessLost fails the run soon, unless one of the topics was allowed to lose what was committed at a time.
-func (a *actor) suspectUnlessLost(at time.Time, topics []string, format string, args ...any) {
-	m := &a.model
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.suspect(a, func() bool { return m.lostSince(at, topics...) }, format, args...)
+// suspectUnless is suspect for a caller that does not hold mu. excused is called with it.
+func (a *actor) suspectUnless(excused func() bool, format string, args ...any) {
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	a.model.suspect(a, excused, format, args...)
+}
+
+// suspectGroup fails the run soon, unless a group's coordinator was allowed to lose what was committed at a time.
+func (a *actor) suspectGroup(group string, at time.Time, format string, args ...any) {
+	a.suspectUnless(func() bool { return a.model.lostState(offsetsTopic, group, at) }, format, args...)
 }
 
 // hadStaleLeader reports whether a replaced leader of a partition of a topic has still acted as one since a time. Call

@@ -178,12 +178,6 @@ func (o *observer) forget() {
 	o.resets++
 }
 
-func (o *observer) wasReset() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.resets > 0
-}
-
 func (o *observer) wasCompacted(topic kafka.TopicID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

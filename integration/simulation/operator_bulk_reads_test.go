@@ -45,6 +45,7 @@ func bulkReads(a *actor) {
 
 func readPinned(a *actor, topic string) {
 	var pin view.Pin
+	asked := time.Now()
 	body := fmt.Sprintf(`{"topic":%q}`, topic)
 	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins+view.ReadsAllFormats, body, &pin) != nil {
 		return
@@ -53,7 +54,9 @@ func readPinned(a *actor, topic string) {
 	snapshot, committed := snapshotOf(a, pin), a.random.IntN(2) == 0
 	first := readSnapshot(a, snapshot, committed)
 	time.Sleep(upTo(a.random, 20*time.Second))
-	a.awaitActivity()
+	if a.awaitActivity(); time.Since(asked) >= time.Duration(pin.LeaseMs)*time.Millisecond {
+		return // the pin has expired
+	}
 	if second := readSnapshot(a, snapshot, committed); !bytes.Equal(first, second) {
 		a.failf("two reads of one pin of %s differ: %d and %d bytes", topic, len(first), len(second))
 	}

@@ -37,6 +37,8 @@ func quorumRecovery(e *episode) {
 	e.crash(machine.LoseNothing, left...)
 	e.observer.forget()
 	e.recoverOn(survivor, options)
+	e.noteLeftovers()
+	e.allowGaps()
 	e.reach("the quorum was recovered", 1)
 	for _, n := range left {
 		n.start()
@@ -85,7 +87,7 @@ func (e *episode) recoverOn(n *node, options firn.RecoverOptions) {
 	}
 	for _, t := range e.sharedTopics() {
 		if strings.Contains(strings.Join(report.Warnings, " "), "disabled for topic "+t.name+".") {
-			e.faults.tieredAgain.Store(t.name, true)
+			e.alterations.begin(t.name, []string{"remote.storage.enable=true"})
 		}
 	}
 	e.tracef("recovered on %v: %d partitions moved, %d behind", n, len(report.Moved), len(report.Behind))

@@ -141,7 +141,7 @@ func (r *reassigner) check(a *actor) {
 
 // expectAssignedDirectories waits until each broker has one directory for each of its replicas, and no other.
 func (a *actor) expectAssignedDirectories() {
-	a.within(2*time.Minute, "the brokers keep exactly their replicas", func() error {
+	a.within(a.afterCleanup(2*time.Minute), "the brokers keep exactly their replicas", func() error {
 		all := a.placements()
 		for _, n := range a.brokers() {
 			var assigned []string
@@ -192,7 +192,7 @@ func (s *simulation) mayHoldLostRecords(name string) bool {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
 	return slices.ContainsFunc(s.model.histories, func(h *history) bool {
-		return strings.HasPrefix(name, h.name.String()+".") && len(h.excuses) > 0
+		return strings.HasPrefix(name, h.name.String()+".") && len(h.losses) > 0
 	})
 }
 

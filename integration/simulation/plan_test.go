@@ -16,7 +16,10 @@ type part struct {
 	chance float64
 	// needs names parts of earlier rows or tables without which this one is left out.
 	needs []string
-	// overlay marks a part that makes a goroutine wait while it holds a mutex. That stops fake time in Go's own runtime.
+	// excludes names parts of later rows or tables that are left out with this one.
+	excludes []string
+	// overlay marks a part that makes a goroutine wait while it holds a mutex, which stops fake time in Go's own
+	// runtime, or that would open real sockets.
 	overlay bool
 	// early marks a fault that mostly strikes at the start of the storm, in the first leader epoch.
 	early bool
@@ -35,7 +38,8 @@ type plan struct {
 	seed          uint64
 	with, without []string
 	overlay       bool
-	minimal       bool // only the parts of every run, and those in with
+	minimal       bool   // only the parts of every run, and those in with
+	scratch       string // a real directory, whose name must not affect the run
 }
 
 func (p plan) validate() error {
@@ -55,19 +59,20 @@ func (p plan) random(purpose ...any) *rand.Rand {
 
 // draw returns the parts of a run, in the order of their tables.
 func (p plan) draw(all []part) (drawn []part) {
-	has, with := map[string]bool{}, slices.Clone(p.with)
+	has, with, without := map[string]bool{}, slices.Clone(p.with), slices.Clone(p.without)
 	for _, next := range slices.Backward(all) {
 		if slices.Contains(with, next.name) {
 			with = append(with, next.needs...)
 		}
 	}
 	for _, next := range all {
-		lucky := !p.minimal && p.random("draw", next.name).Float64() < next.chance
+		lucky := !p.minimal && p.random("draw", next.name).Float64() < next.chance &&
+			!slices.ContainsFunc(next.excludes, func(name string) bool { return slices.Contains(with, name) })
 		wanted := lucky || next.chance == 1 || slices.Contains(with, next.name)
 		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&
 			(p.overlay || !next.overlay)
-		if wanted && possible && !slices.Contains(p.without, next.name) {
-			has[next.name] = true
+		if wanted && possible && !slices.Contains(without, next.name) {
+			has[next.name], without = true, append(without, next.excludes...)
 			drawn = append(drawn, next)
 		}
 	}
@@ -93,6 +98,11 @@ func TestEachPartIsRegisteredOnceAndCanBeDrawn(t *testing.T) {
 		for _, name := range p.needs {
 			if !seen[name] {
 				t.Errorf("%s needs %s, which is not registered before it", p.name, name)
+			}
+		}
+		for _, name := range p.excludes {
+			if seen[name] || (plan{with: []string{name}}).validate() != nil {
+				t.Errorf("%s excludes %s, which is not registered after it", p.name, name)
 			}
 		}
 		seen[p.name] = true
@@ -125,5 +135,14 @@ func TestARequestedPartIsDrawnWithThePartsThatItNeeds(t *testing.T) {
 	all := []part{{name: "a"}, {name: "b", needs: []string{"a"}}, {name: "other"}, {name: "c", needs: []string{"b"}}}
 	if drawn := (plan{with: []string{"c"}}).draw(all); len(drawn) != 3 || drawn[2].name != "c" {
 		t.Errorf("the plan draws %v, want a, b and c", drawn)
+	}
+}
+
+func TestAPartExcludesOthersUnlessTheyAreRequested(t *testing.T) {
+	all := []part{{name: "a", chance: 0.999, excludes: []string{"b"}}, {name: "b", chance: 0.999}}
+	for want, p := range map[string]plan{"a": {}, "b": {with: []string{"b"}}} {
+		if drawn := p.draw(all); len(drawn) != 1 || drawn[0].name != want {
+			t.Errorf("%+v draws %v, want only %s", p, drawn, want)
+		}
 	}
 }

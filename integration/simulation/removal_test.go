@@ -20,6 +20,7 @@ type removal struct {
 	disabled time.Time // when tiered storage was last seen to be off while there were remote segments
 
 	removable   int64         // the log start offset may be as high as this
+	removals    []timedOffset // the values of removable, and when each was first seen
 	highestEnd  int64         // of any replica so far
 	compacted   time.Time     // when compaction was last in effect
 	tombstones  time.Duration // the shortest delete.retention.ms so far
@@ -90,6 +91,7 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	}
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
 		h.highestEnd = max(h.highestEnd, replicas[id].End)
+		h.sampleGaps(replicas[id].End)
 		h.seeLimits(limitsOf(replicas[id].Config))
 	}
 	h.seeLimits(h.current)
@@ -112,18 +114,27 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	case led:
 		h.judgeStart(a, leader.LogStart, "on the leader")
 	}
+	if h.removable != h.removableAt(time.Now()) {
+		h.removals = append(h.removals, timedOffset{h.removable, time.Now()})
+	}
+}
+
+// removableAt returns how high the log start offset was allowed to be by the last sample before a time.
+func (h *history) removableAt(at time.Time) int64 {
+	for _, r := range slices.Backward(h.removals) {
+		if !r.at.After(at) {
+			return r.offset
+		}
+	}
+	return 0
 }
 
 // expired returns the offset, at or above from, below which all records are older than a time limit, or followed by
 // as many bytes as a size limit.
 func (h *history) expired(from, ms, bytes int64) int64 {
-	end := max(h.highestEnd, int64(len(h.facts)))
+	end := max(h.highestEnd, h.end())
 	if bytes >= 0 {
-		offset := end
-		for retained := int64(0); retained < bytes && offset > from; offset-- {
-			retained += h.sizeAt(offset - 1)
-		}
-		from = max(from, offset)
+		from = h.followedBy(bytes, from, end)
 	}
 	if ms >= 0 {
 		// A clock that is behind makes an append seem older, and one that is ahead makes every record seem older.
@@ -133,37 +144,48 @@ func (h *history) expired(from, ms, bytes int64) int64 {
 	return from
 }
 
+// followedBy returns the highest offset in [from, end] from which the log may have as many bytes as a size limit.
+func (h *history) followedBy(bytes, from, end int64) int64 {
+	for retained := int64(0); retained < bytes && end > from; {
+		end = h.beforeGap(end) - 1
+		retained += h.sizeAt(end)
+	}
+	return max(from, end)
+}
+
 // olderThan returns the end of the records in [from, end) that retention may delete by their age. Timestamps are not
 // in order, and a younger record protects the older ones after it only until the log cleaner removes it.
 func (h *history) olderThan(horizon time.Time, from, end int64) int64 {
-	for offset := from; offset < end; offset++ {
-		f := h.factAt(offset)
-		switch {
-		case f == nil:
-			if offset == from {
-				from++
-			}
-		case !f.sent().After(horizon):
-			from = offset + 1
-		case h.mayBeCompacted(offset):
+	young := false // whether a younger record follows from
+	for _, f := range h.factsIn(from, end) {
+		if !young {
+			from = f.offset
+		}
+		switch young = f.sent().After(horizon); {
+		case !young:
+			from = f.offset + 1
+		case h.mayBeCompacted(f.offset):
 		case f.transaction != nil && f.transaction.committed == "" && h.wasCompactedSince(f.sent()): // it may be aborted
 		default:
 			return from
 		}
 	}
-	return from
+	if young {
+		return from
+	}
+	return max(from, end)
 }
 
 // judgeStart suspects a log start offset above a record that nothing was allowed to remove.
 func (h *history) judgeStart(a *actor, start int64, where string) {
-	for offset := h.removable; offset < start; offset++ {
-		f := h.factAt(offset)
-		if f == nil || h.mayBeCompacted(offset) {
+	for _, f := range h.factsIn(h.removable, start) {
+		offset := f.offset
+		if h.mayBeCompacted(offset) {
 			continue
 		}
 		early := fmt.Sprintf("%v starts at %d %s, but its settings %+v only allow %d", h.name, start, where, h.current,
 			h.removable)
-		if f.transaction != nil && h.wasCompactedSince(f.sent()) { // the log cleaner removes aborted records
+		if f.transaction != nil && h.wasCompactedSince(f.sent()) && !h.lost(offset, f.at) { // it may be aborted
 			f.transaction.decide(a, false, fmt.Sprintf("offset %d is gone: %s", offset, early))
 			continue
 		}
@@ -175,7 +197,7 @@ func (h *history) judgeStart(a *actor, start int64, where string) {
 
 // mayBeCompacted reports whether the log cleaner or an erasure was allowed to remove a record, if it was committed.
 func (h *history) mayBeCompacted(offset int64) bool {
-	w := h.facts[offset].write
+	w := h.factAt(offset).write
 	switch {
 	case !w.control && h.model.mayBeErased(h.id, offset, w.key):
 		return true
@@ -196,7 +218,11 @@ func (h *history) wasCompactedSince(at time.Time) bool {
 // mayFollow reports whether a write may have been a valid record above an offset.
 func (h *history) mayFollow(w *write, offset int64) bool {
 	valid := w.rejected == nil && (w.transaction == nil || w.transaction.mayCommit || w.transaction.excused())
-	return valid && (w.highest > offset || w.highest < 0 || h.lost(anyOffset, w.sent()) && w != h.facts[offset].write)
+	if !valid || w.highest > offset || w.highest < 0 {
+		return valid
+	}
+	f := h.factAt(offset)
+	return h.lost(w.highest, w.sent()) && (f == nil || w != f.write)
 }
 
 // allowDeletion tells the model that DeleteRecords is about to be sent.

@@ -74,8 +74,9 @@ func (e *episode) online(n *node) error {
 	return nil
 }
 
-// keepBackup registers how an operator would undo the damage to a replica's directory.
-func (e *episode) keepBackup(directory string, restore func()) {
+// keepBackup tells the model of the damage to a replica's directory, and registers how an operator would undo it.
+func (e *episode) keepBackup(n *node, directory string, restore func()) {
+	e.noteCorruption(n, path.Base(directory))
 	if e.backups == nil {
 		e.backups = map[string]func(){}
 	}

@@ -18,8 +18,8 @@ type scheduler struct {
 	replicasMoved  atomic.Bool
 	checkpointLost atomic.Bool                  // the newest checkpoint was deleted, and has no successor yet
 	damagedObjects atomic.Pointer[objectDamage] // nil until some are drawn
-	// tieredAgain has the names of the topics for which a quorum recovery has enabled tiered storage.
-	tieredAgain sync.Map
+	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery.
+	leftovers   sync.Map
 	aftershocks atomic.Bool // they have been scheduled
 
 	mu         sync.Mutex // guards the fields below
@@ -42,10 +42,26 @@ func (s *simulation) storm() {
 			s.actor("simulation").await(faultsTimeout, p.name+" ends", s.faults.transient.Wait)
 		}
 	}
+	faults := s.drawnFaults()
+	if s.defaultTimers {
+		random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
+		s.strike(faults[:len(faults)/2], length)
+		faults = faults[len(faults)/2:]
+		s.actor("default-timers/idle").idleForHours()
+	}
 	s.faults.permanence = oneOf(random, 0, 0, 0.3, 0.7)
-	for _, p := range s.drawnFaults() {
+	s.strike(faults, length)
+}
+
+// strike starts episodes of some faults within a time, and waits for those that are not permanent.
+func (s *simulation) strike(faults []part, length time.Duration) {
+	for _, p := range faults {
 		a := s.actor(p.name)
-		for range oneOf(a.random, 1, 1, 2, 3) {
+		episodes := oneOf(a.random, 1, 1, 2, 3)
+		if s.defaultTimers { // each takes several times as long
+			episodes = 1
+		}
+		for range episodes {
 			within := length
 			if a.random.IntN(8) == 0 || p.early && a.random.IntN(3) > 0 {
 				within = s.session
@@ -126,12 +142,12 @@ func (e *episode) keepQuiet(length time.Duration) {
 }
 
 // rest makes the clients rest for a time, and does not wait.
-func (e *episode) rest(length time.Duration) {
-	e.tracef("clients rest for %v", length)
-	e.faults.mu.Lock()
-	defer e.faults.mu.Unlock()
-	if until := time.Now().Add(length); until.After(e.faults.quietUntil) {
-		e.faults.quietUntil = until
+func (a *actor) rest(length time.Duration) {
+	a.tracef("clients rest for %v", length)
+	a.faults.mu.Lock()
+	defer a.faults.mu.Unlock()
+	if until := time.Now().Add(length); until.After(a.faults.quietUntil) {
+		a.faults.quietUntil = until
 	}
 }
 
@@ -141,8 +157,10 @@ func (s *simulation) quietLeft() time.Duration {
 	return time.Until(s.faults.quietUntil)
 }
 
-// quiet reports whether the clients are going to rest for long.
-func (s *simulation) quiet() bool { return s.quietLeft() > 3*quietCheckInterval }
+// quiet reports whether the clients are going to rest for long, or have finished while long timers run.
+func (s *simulation) quiet() bool {
+	return s.quietLeft() > 3*quietCheckInterval || s.defaultTimers && s.since(settling)
+}
 
 func (s *simulation) awaitActivity() {
 	for left := s.quietLeft(); left > 0; left = s.quietLeft() {

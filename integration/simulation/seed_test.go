@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -29,6 +30,9 @@ func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
 	if !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
+	}
+	if p.scratch = filepath.Dir(*resultFlag); *resultFlag == "" { // the runner removes it after a failure, too
+		p.scratch = t.TempDir()
 	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)

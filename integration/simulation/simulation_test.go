@@ -55,6 +55,8 @@ type simulation struct {
 	onStart   []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving
 	onLog     []func(*node, slog.Record)        // called for each line that a node logs
 
+	defaultTimers bool // set ignores timers; the first part decides this
+
 	begun    [phases]chan struct{} // closed when a phase begins
 	working  sync.WaitGroup        // the goroutines of workloads
 	behind   sync.WaitGroup        // other goroutines, which must end with the run
@@ -65,6 +67,8 @@ type simulation struct {
 	past     faultHistory
 	wires    wires
 	schemas  schemaLedger
+
+	alterations alterations
 
 	mu      sync.Mutex // guards the fields below
 	members []*node

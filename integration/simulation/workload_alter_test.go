@@ -1,23 +1,22 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/internal/settings"
 )
 
 // alterTopics draws the settings of one feature anew, again and again: tiered storage, retention, cleanup policy,
-// minimum ISR. At the end each topic has the values that were last acknowledged.
+// minimum ISR. At the end each setting has a value that no acknowledged request has overwritten.
 func alterTopics(a *actor) {
-	expected := map[string]map[string]string{}
-	unsure := map[string]bool{} // a request without a response may act at any later time
 	a.work(func(a *actor) {
 		admin := a.admin(kgo.RequestRetries(0))
 		defer admin.Close()
@@ -30,52 +29,91 @@ func alterTopics(a *actor) {
 		for pace := oneOf(a.random, 2, 6) * int(a.session); !a.over(); {
 			time.Sleep(upTo(a.random, time.Duration(pace)))
 			name, settings := oneOf(a.random, a.sharedTopics()...).name, oneOf(a.random, variations...).draw(a.random)
-			values, err := alterTopic(admin, name, settings)
-			a.tracef("altered %s to %v: %v", name, settings, err)
-			if unsure[name] = unsure[name] || err != nil; expected[name] == nil {
-				expected[name] = map[string]string{}
-			}
-			maps.DeleteFunc(values, func(key, _ string) bool { return a.othersAlter(key) })
-			maps.Copy(expected[name], values)
+			a.tracef("altered %s to %v: %v", name, settings, a.alterTopic(admin, name, settings))
 		}
 	})
 	a.on(checking, func(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
 		for _, t := range a.sharedTopics() {
-			if _, enabled := a.faults.tieredAgain.Load(t.name); enabled {
-				delete(expected[t.name], "remote.storage.enable")
-			}
-			if !unsure[t.name] && !a.has("missed-changes") {
-				a.within(time.Minute, t.name+" has its settings", func() error { return hasSettings(admin, t.name, expected[t.name]) })
-			}
+			a.within(time.Minute, t.name+" has its settings", func() error { return a.hasSettings(admin, t.name) })
 		}
 	})
 }
 
-// othersAlter reports whether another workload changes a setting too, so that its last value is not known.
-func (s *simulation) othersAlter(key string) bool {
-	return s.has("undo-records") && strings.HasPrefix(key, "retention.") ||
-		s.has("pack-objects") && key == settings.RemotePack
+// alterations has the requests of all parts that change the settings of a topic.
+type alterations struct {
+	mu  sync.Mutex // guards the field below, and the alterations
+	all []*alteration
 }
 
-func alterTopic(admin *kadm.Client, name string, settings []string) (map[string]string, error) {
-	values := map[string]string{}
+type alteration struct {
+	topic  string
+	values map[string]string
+	// acknowledged is zero without a successful response. Such a request may act at any later time.
+	asked, acknowledged time.Time
+}
+
+// begin notes a request with settings KEY=VALUE. The caller reports its outcome.
+func (l *alterations) begin(topic string, settings []string) (end func(error)) {
+	asked := &alteration{topic: topic, values: map[string]string{}, asked: time.Now()}
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		asked.values[key] = value
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, asked)
+	return func(err error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if err == nil {
+			asked.acknowledged = time.Now()
+		}
+	}
+}
+
+// possible returns the values that a setting may have, or nil if no change of it was acknowledged.
+func (l *alterations) possible(topic, key string) (values []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var last time.Time // when the last acknowledged request was sent
+	for _, one := range slices.Backward(l.all) {
+		value, sets := one.values[key]
+		if !sets || one.topic != topic {
+			continue
+		}
+		if one.acknowledged.IsZero() || !one.acknowledged.Before(last) {
+			values = append(values, value)
+		}
+		if !one.acknowledged.IsZero() && last.IsZero() {
+			last = one.asked
+		}
+	}
+	if last.IsZero() {
+		return nil
+	}
+	return values
+}
+
+func (s *simulation) alterTopic(admin *kadm.Client, name string, settings []string) error {
 	var changes []kadm.AlterConfig
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
-		values[key], changes = value, append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
 	}
 	ctx, cancel := request()
 	defer cancel()
+	end := s.alterations.begin(name, settings)
 	responses, err := admin.AlterTopicConfigs(ctx, changes, name)
 	if err == nil {
 		err = responses[0].Err
 	}
-	return values, err
+	end(err)
+	return err
 }
 
-func hasSettings(admin *kadm.Client, name string, expected map[string]string) error {
+func (s *simulation) hasSettings(admin *kadm.Client, name string) error {
 	ctx, cancel := request()
 	defer cancel()
 	described, err := admin.DescribeTopicConfigs(ctx, name)
@@ -83,9 +121,30 @@ func hasSettings(admin *kadm.Client, name string, expected map[string]string) er
 		return err
 	}
 	for _, config := range described[0].Configs {
-		if want, set := expected[config.Key]; set && config.MaybeValue() != want {
-			return fmt.Errorf("%s is %s, not %s", config.Key, config.MaybeValue(), want)
+		if want := s.alterations.possible(name, config.Key); want != nil && !slices.Contains(want, config.MaybeValue()) {
+			return fmt.Errorf("%s is %s, not one of %v", config.Key, config.MaybeValue(), want)
 		}
 	}
 	return described[0].Err
+}
+
+func TestASettingHasAValueThatNothingHasOverwritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l alterations
+		begin := func(topic, value string) func(error) {
+			time.Sleep(time.Second)
+			return l.begin(topic, []string{"key=" + value})
+		}
+		if begin("t", "unanswered")(context.DeadlineExceeded); l.possible("t", "key") != nil {
+			t.Error("a request without a response must leave the first value possible")
+		}
+		begin("t", "overwritten")(nil)
+		endSlow := begin("t", "concurrent")
+		begin("t", "last")(nil)
+		endSlow(nil)
+		begin("other", "elsewhere")(nil)
+		if got := l.possible("t", "key"); !slices.Equal(got, []string{"last", "concurrent", "unanswered"}) {
+			t.Errorf("the possible values are %v", got)
+		}
+	})
 }

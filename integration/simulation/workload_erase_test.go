@@ -13,6 +13,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
+// erasedOffsets is the end of the offsets that an erasure lists.
+const erasedOffsets = 300
+
 // erasure is an order that was sent. The model's mutex guards stored.
 type erasure struct {
 	topic  kafka.TopicID
@@ -51,7 +54,8 @@ func (m *model) mayBeErased(id kafka.TopicIDPartition, offset int64, key string)
 
 // mayLackKey reports whether an erasure may have removed the latest record of a key, at an offset or above. It needs mu.
 func (h *history) mayLackKey(key string, offset int64) bool {
-	for ; len(h.model.erasures) > 0 && offset < max(h.highestEnd, int64(len(h.facts))); offset++ {
+	end := min(max(h.highestEnd, h.end()), max(offset+1, erasedOffsets))
+	for ; len(h.model.erasures) > 0 && offset < end; offset++ {
 		if f := h.factAt(offset); (f == nil || f.key == key) && h.model.mayBeErased(h.id, offset, key) {
 			return true
 		}
@@ -92,7 +96,7 @@ func orderErasure(a *actor, through product.Inspector) bool {
 	for range oneOf(a.random, 1, 3, 30) {
 		line := fmt.Sprint(modelKey, a.random.IntN(oneOf(a.random, 8, 8, 100)))
 		if format == keylist.Offsets {
-			line = fmt.Sprint(a.random.IntN(len(topic.Partitions)), ":", a.random.IntN(300))
+			line = fmt.Sprint(a.random.IntN(len(topic.Partitions)), ":", a.random.IntN(erasedOffsets))
 		}
 		e.lines[line], file = true, file+line+"\n"
 	}

@@ -21,9 +21,13 @@ func consumerGroup(a *actor) {
 	readInGroup(a, kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()))
 }
 
-// readInGroup checks that a member never starts below an offset that was committed before it got the partition.
+// readInGroup checks that a member never starts below an offset that was committed before it got the partition, and
+// that the group skips no record.
 func readInGroup(a *actor, options ...kgo.Opt) {
-	g := &readerGroup{name: a.name, options: options, committed: map[*partition]groupCommit{}}
+	g := &readerGroup{
+		name: a.name, options: options, commitsEpochs: a.random.IntN(2) == 0, committed: map[*partition]groupCommit{},
+		consumed: map[int32]*consumption{}, lastSent: map[int32]time.Time{},
+	}
 	a.on(preparing, func(a *actor) { g.topic = oneOf(a.random, a.sharedTopics()...).name })
 	for range 2 {
 		a.work(func(a *actor) {
@@ -32,14 +36,24 @@ func readInGroup(a *actor, options ...kgo.Opt) {
 			}
 		})
 	}
+	a.on(checking, func(a *actor) {
+		for _, p := range a.sharedPartitions() {
+			if c := g.consumed[p.number]; p.topic.name == g.topic && c != nil {
+				c.expectNoSkip(a, p, a.readCommitted(p))
+			}
+		}
+	})
 }
 
 type readerGroup struct {
-	name, topic string
-	options     []kgo.Opt
+	name, topic   string
+	options       []kgo.Opt
+	commitsEpochs bool
 
-	mu        sync.Mutex // guards the field below, and the maps of the members
+	mu        sync.Mutex // guards the fields below, and the maps of the members
 	committed map[*partition]groupCommit
+	consumed  map[int32]*consumption // by all members together
+	lastSent  map[int32]time.Time    // of the record that has last moved the position
 }
 
 type groupCommit struct {
@@ -61,6 +75,7 @@ type ownership struct {
 	from      groupCommit
 	next      int64     // 0 until a record was read
 	sent      time.Time // of the last record that was read
+	epoch     int32     // of that record
 }
 
 func (g *readerGroup) join(a *actor) {
@@ -104,6 +119,7 @@ func (m *groupMember) revoked(_ context.Context, _ *kgo.Client, topics map[strin
 func (m *groupMember) take(record *kgo.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.consume(record)
 	o := m.owned[record.Partition]
 	if o == nil {
 		return // it was revoked a moment ago
@@ -113,17 +129,31 @@ func (m *groupMember) take(record *kgo.Record) {
 		!m.a.hadStaleLeader(m.topic, o.since) {
 		m.suspectStart(o.partition, o.from, record.Offset)
 	}
-	o.next, o.sent = record.Offset+1, record.Timestamp
+	o.next, o.sent, o.epoch = record.Offset+1, record.Timestamp, -1
+	if m.commitsEpochs {
+		o.epoch = record.LeaderEpoch
+	}
 	o.partition.note(m.a, record, "read")
+}
+
+// consume needs mu. The client may have moved past markers at any time since it got the previous record.
+func (g *readerGroup) consume(record *kgo.Record) {
+	c := g.consumed[record.Partition]
+	if c == nil {
+		c = newConsumption()
+		g.consumed[record.Partition] = c
+	}
+	if c.advance(record.Offset+1, g.lastSent[record.Partition], record); c.position() == record.Offset+1 {
+		g.lastSent[record.Partition] = record.Timestamp
+	}
 }
 
 // suspectStart fails the run soon, unless the commit or the record before it was allowed to be lost. A member may commit
 // an offset after the loss of that record. The offset is then out of range, and the next member resets it.
 func (m *groupMember) suspectStart(p *partition, from groupCommit, start int64) {
-	p.model.mu.Lock()
-	defer p.model.mu.Unlock()
-	p.model.suspect(m.a, func() bool { return p.model.lostSince(from.asked, offsetsTopic) || p.lost(anyOffset, from.sent) },
-		"%s has committed offset %d of %v, and starts at %d", m.name, from.offset, p, start)
+	m.a.suspectUnless(func() bool {
+		return p.model.lostState(offsetsTopic, m.name, from.asked) || p.lost(anyOffset, from.sent)
+	}, "%s has committed offset %d of %v, and starts at %d", m.name, from.offset, p, start)
 }
 
 // commit commits what was read, in the generation that was current before.
@@ -138,7 +168,7 @@ func (m *groupMember) commit(client *kgo.Client) {
 		if o := m.owned[number]; o.next > 0 {
 			partitions, sent, topic.TopicID = append(partitions, o.partition), append(sent, o.sent), o.partition.topic.id
 			topic.Partitions = append(topic.Partitions,
-				kmsg.OffsetCommitRequestTopicPartition{Partition: number, Offset: o.next, LeaderEpoch: -1})
+				kmsg.OffsetCommitRequestTopicPartition{Partition: number, Offset: o.next, LeaderEpoch: o.epoch})
 		}
 	}
 	m.mu.Unlock()

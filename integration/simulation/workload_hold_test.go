@@ -20,12 +20,12 @@ func legalHold(a *actor) {
 		defer client.Close()
 		for ; !a.over(); time.Sleep(upTo(a.random, 8*a.session)) {
 			p := oneOf(a.random, a.worthHolding()...)
-			_, err := alterTopic(admin, p.topic.name, []string{"firn.hold=true"})
+			err := a.alterTopic(admin, p.topic.name, []string{"firn.hold=true"})
 			if a.tracef("put %s under a hold: %v", p.topic.name, err); err == nil {
 				time.Sleep(lingering)
 				expectNothingRemoved(a, client, p)
 			}
-			_, err = alterTopic(admin, p.topic.name, []string{"firn.hold=false"})
+			err = a.alterTopic(admin, p.topic.name, []string{"firn.hold=false"})
 			a.tracef("ended the hold of %s: %v", p.topic.name, err)
 		}
 	})

@@ -148,7 +148,7 @@ func (w *movingProducer) send(a *actor, client *rawClient, p *partition, mayHave
 		deleted := w.offset < p.removable
 		p.model.mu.Unlock()
 		if !mayHaveGap && !deleted {
-			a.suspectUnlessLost(w.since, []string{p.topic.name}, "%v rejects %v: %v", p, w.batch, err)
+			a.suspectUnless(func() bool { return p.lost(anyOffset, w.since) }, "%v rejects %v: %v", p, w.batch, err)
 		}
 		w.batch, w.pending = nil, false
 	}
@@ -197,7 +197,7 @@ func (g *movingGroup) consume(a *actor, m *migration, until time.Time) {
 		time.Sleep(upTo(a.random, 3*time.Second))
 		last = m.stopping(a) || time.Now().After(until)
 		m.model.mu.Lock()
-		g.offset = int64(len(p.facts))
+		g.offset = p.end()
 		m.model.mu.Unlock()
 		g.commit(a, g.offset, atSource)
 	}

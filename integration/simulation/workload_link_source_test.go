@@ -149,12 +149,12 @@ func (m *migration) permitTruncation() {
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
 	if m.truncation == nil {
-		m.truncation = &excuse{epoch: math.MaxInt32}
+		m.truncation = &loss{epoch: math.MaxInt32}
 	}
 	for _, p := range m.tracked {
-		p.excuses = append(p.excuses, &excuse{})
+		p.losses = append(p.losses, &loss{})
 		for _, h := range m.model.historiesOf(p.topic.name) {
-			h.excuses = append(h.excuses, m.truncation)
+			h.losses = append(h.losses, m.truncation)
 		}
 	}
 }

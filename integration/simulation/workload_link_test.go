@@ -49,7 +49,7 @@ type migration struct {
 
 	// The model's mutex guards these fields.
 	tracked    []*partition
-	truncation *excuse
+	truncation *loss
 	pausedAt   time.Time // a topic was last seen to be paused
 	sealedAt   time.Time // the copy was last seen to run
 	unlisted   bool      // the source has offsets that a forced promotion did not know of
@@ -213,7 +213,7 @@ func (m *migration) tune(a *actor) {
 			continue
 		}
 		admin := a.admin()
-		_, err := alterTopic(admin, t.Name, slices.DeleteFunc(a.drawSettings(t.Name), func(s string) bool {
+		err := a.alterTopic(admin, t.Name, slices.DeleteFunc(a.drawSettings(t.Name), func(s string) bool {
 			return strings.HasPrefix(s, "cleanup.") || strings.HasPrefix(s, "delete.") || s == "remote.storage.enable=false" ||
 				m.keep && strings.HasPrefix(s, "retention.")
 		}))

@@ -53,7 +53,7 @@ func (c *committer) check(a *actor, admin *kadm.Client) error {
 	a.sampleReplicas()
 	// A coordinator that is cut off returns the offsets that it knows.
 	if err == nil && (offset < c.acknowledged && !a.hadStaleLeader(offsetsTopic, asked) || offset > c.sent) {
-		a.suspectUnlessLost(c.asked, []string{offsetsTopic}, "offset %d was committed, %d perhaps, and %d is fetched",
+		a.suspectGroup(committerGroup, c.asked, "offset %d was committed, %d perhaps, and %d is fetched",
 			c.acknowledged, c.sent, offset)
 	}
 	return err

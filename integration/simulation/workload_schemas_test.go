@@ -1,9 +1,11 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,8 +20,9 @@ type schemaLedger struct {
 
 	mu     sync.Mutex // guards the fields below
 	texts  map[int]string
-	kept   []keptSchema // in subjects that nobody deletes
-	purged []int        // ids whose only subject was permanently deleted
+	tried  map[string]time.Time // by subject and field: when it was first sent
+	kept   []schemaChange       // registrations in subjects that nobody deletes
+	purges []schemaChange       // permanent deletions of the only subject of an id
 }
 
 type keptSchema struct {
@@ -27,9 +30,21 @@ type keptSchema struct {
 	id      int
 }
 
+type schemaChange struct {
+	keptSchema
+	asked, acknowledged time.Time // acknowledged is zero after an error
+}
+
+// lostChange reports whether the record of a change may be in a lost range of the registry's topic. It needs mu.
+func (m *model) lostChange(c schemaChange) bool {
+	return slices.ContainsFunc(m.historiesOf(settings.RegistryTopic), func(h *history) bool {
+		return h.anyLoss(func(l *loss) bool { return l.overlaps(c.asked, c.acknowledged) })
+	})
+}
+
 // schemaRegistry registers, reads and deletes schemas through several brokers at once. One broker may have no listener.
 func schemaRegistry(a *actor) {
-	a.schemas.texts = map[int]string{}
+	a.schemas.texts, a.schemas.tried = map[int]string{}, map[string]time.Time{}
 	a.on(configuring, func(a *actor) {
 		for _, n := range a.brokers()[a.random.IntN(2):] {
 			n.settings = append(n.settings, "firn.registry.listener="+n.host()+":8081")
@@ -95,34 +110,43 @@ func (a *actor) noteSchema(id int, text string) {
 // registerAndKeep also reads the schema back at once through any broker.
 func (a *actor) registerAndKeep(field string) {
 	subject := fmt.Sprint("kept-", a.random.IntN(3))
+	a.schemas.mu.Lock()
+	asked := cmp.Or(a.schemas.tried[subject+field], time.Now()) // a repeated registration writes nothing
+	a.schemas.tried[subject+field] = asked
+	a.schemas.mu.Unlock()
 	id, err := a.register(subject, field)
 	if err != nil {
 		return
 	}
+	kept := schemaChange{keptSchema{subject, id}, asked, time.Now()}
 	a.schemas.mu.Lock()
-	a.schemas.kept = append(a.schemas.kept, keptSchema{subject, id})
+	a.schemas.kept = append(a.schemas.kept, kept)
 	a.schemas.mu.Unlock()
 	switch schema, err := a.anyRegistry().SchemaByID(a.ended, id); {
 	case err == nil:
 		a.noteSchema(id, schema.Schema)
 	case isNotFound(err):
 		time.Sleep(a.session) // the model may learn of an unclean election after the client
-		if !a.mayHaveLost(settings.RegistryTopic, 0) {
-			a.failf("id %d was acknowledged, and is not found: %v", id, err)
-		}
+		a.suspectUnless(func() bool { return a.model.lostChange(kept) },
+			"id %d was acknowledged, and is not found: %v", id, err)
 	}
 }
 
 func (a *actor) registerAndPurge(name string) {
 	id, err := a.register(name, name)
+	if err != nil {
+		return
+	}
+	purge := schemaChange{keptSchema: keptSchema{name, id}, asked: time.Now()}
 	for _, how := range []sr.DeleteHow{sr.SoftDelete, sr.HardDelete} {
 		if err == nil {
 			_, err = a.anyRegistry().DeleteSubject(a.ended, name, how)
 		}
 	}
 	if a.tracef("deleted %s permanently: %v", name, err); err == nil {
-		a.schemas.mu.Lock()
-		defer a.schemas.mu.Unlock()
-		a.schemas.purged = append(a.schemas.purged, id)
+		purge.acknowledged = time.Now()
 	}
+	a.schemas.mu.Lock()
+	defer a.schemas.mu.Unlock()
+	a.schemas.purges = append(a.schemas.purges, purge)
 }

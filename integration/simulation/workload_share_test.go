@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -106,12 +105,12 @@ type shareMember struct {
 	client *rawClient
 	id     string
 	epoch  int32
-	held   []heldOffset
+	held   []heldOffsets
 }
 
-type heldOffset struct {
-	offset int64
-	record *kgo.Record // nil if compaction has removed it
+type heldOffsets struct {
+	first, last int64
+	record      *kgo.Record // nil for offsets without records
 }
 
 func (q *queueLedger) newMember(a *actor) *shareMember {
@@ -153,7 +152,7 @@ func (m *shareMember) acknowledgements(acceptAll bool) (one kmsg.ShareFetchReque
 			kind = window.Release
 		}
 		one.AcknowledgementBatches = append(one.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
-			FirstOffset: held.offset, LastOffset: held.offset, AcknowledgeTypes: []int8{kind},
+			FirstOffset: held.first, LastOffset: held.last, AcknowledgeTypes: []int8{kind},
 		})
 	}
 	m.held = nil
@@ -207,13 +206,19 @@ func (m *shareMember) take(got *kmsg.ShareFetchResponseTopicPartition, asked tim
 		&kmsg.FetchResponseTopicPartition{RecordBatches: got.Records}, machine.Decompressor(), nil)
 	m.a.must("decode a ShareFetch response", decoded.Err)
 	for _, acquired := range got.AcquiredRecords {
-		for offset := acquired.FirstOffset; offset <= acquired.LastOffset; offset++ {
-			held := heldOffset{offset: offset}
-			if i := slices.IndexFunc(decoded.Records, func(r *kgo.Record) bool { return r.Offset == offset }); i >= 0 {
-				held.record = decoded.Records[i]
-				m.delivered(m.a, held.record, asked)
+		next := acquired.FirstOffset
+		for _, r := range decoded.Records {
+			if r.Offset < next || r.Offset > acquired.LastOffset {
+				continue
 			}
-			m.held = append(m.held, held)
+			if r.Offset > next {
+				m.held = append(m.held, heldOffsets{first: next, last: r.Offset - 1})
+			}
+			m.delivered(m.a, r, asked)
+			m.held, next = append(m.held, heldOffsets{r.Offset, r.Offset, r}), r.Offset+1
+		}
+		if next <= acquired.LastOffset {
+			m.held = append(m.held, heldOffsets{first: next, last: acquired.LastOffset})
 		}
 	}
 }

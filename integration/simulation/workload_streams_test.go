@@ -189,7 +189,7 @@ func (m *streamsMember) tasks() []string {
 // confirmed a heartbeat.
 func (m *streamsMember) suspect(joined, confirmed time.Time, format string, args ...any) {
 	if !m.a.hadStaleLeader(offsetsTopic, confirmed) {
-		m.a.suspectUnlessLost(joined, []string{offsetsTopic}, format, args...)
+		m.a.suspectGroup(streamsGroupName, joined, format, args...)
 	}
 }
 

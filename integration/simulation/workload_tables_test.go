@@ -28,8 +28,9 @@ const (
 	tableRolledBack = "a table was rolled back"
 )
 
-// lake is the Iceberg table of a shared topic, in a bucket of its own.
+// lake is the Iceberg table or the plain export of a shared topic, in a bucket of its own.
 type lake struct {
+	plain  bool
 	topic  *topic
 	layout export.Layout
 	bucket *objectstore.Memory
@@ -97,10 +98,13 @@ func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result,
 		Scratch: "scratch", Runner: export.Runner{Host: a.path}, IsDead: func(export.Runner) bool { return ignoresClaim },
 		Note: a.tracef, Compaction: func(context.Context) (export.Compaction, error) { return export.Compaction{}, nil },
 	}
+	if l.plain {
+		e.Table, e.Ledger = nil, export.Ledger{Bucket: bucket}
+	}
 	request := export.Request{
 		Topic: l.topic.name, TopicID: kafka.TopicID(l.topic.id), Partitions: len(l.partitions()), Layout: l.layout, Jobs: 1,
 	}
-	if faulty && a.random.IntN(8) == 0 {
+	if faulty && !l.plain && a.random.IntN(8) == 0 {
 		l.erase(ctx, a, &e, request)
 	}
 	result, err := e.All(ctx, run, request)

@@ -43,7 +43,7 @@ func churnTopics(a *actor, nameOf func(number int) string) {
 	a.on(settling, func(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
-		a.within(2*time.Minute, "the deleted topics have left all disks", func() error {
+		a.within(a.afterCleanup(2*time.Minute), "the deleted topics have left all disks", func() error {
 			return errors.Join(deleteTemporary(admin), a.findTemporary())
 		})
 	})

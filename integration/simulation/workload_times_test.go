@@ -29,24 +29,26 @@ func (p *partition) judgeLookup(a *actor, wanted, found int64, epoch int32, aske
 	if epoch < int32(p.spec.Epoch) {
 		return // a replaced leader lacks the newest records
 	}
-	excused := func() bool { return p.lost(anyOffset, time.Time{}) }
 	var hit *fact
 	if found >= 0 {
 		hit = p.factAt(found)
 	}
+	// The leader may have had another record at an offset than the ledger has.
+	differs := func(f *fact) bool { return f != nil && (p.lost(f.offset, f.at) || p.lost(f.offset, asked)) }
 	if hit != nil && hit.timestamp < wanted {
-		p.model.suspect(a, excused, "timestamp %d is listed at offset %d of %v, which has %d", wanted, found, p, hit.timestamp)
+		p.model.suspect(a, func() bool { return differs(hit) },
+			"timestamp %d is listed at offset %d of %v, which has %d", wanted, found, p, hit.timestamp)
 	}
-	for offset := p.removable; offset < int64(len(p.facts)); offset++ {
-		f := p.facts[offset]
-		if f == nil || f.control || !f.noted.Before(asked) || p.mayBeCompacted(offset) ||
+	for _, f := range p.factsIn(p.removable, anyOffset) {
+		if f.control || !f.noted.Before(asked) || p.mayBeCompacted(f.offset) ||
 			f.transaction != nil && p.wasCompactedSince(f.sent()) {
 			continue
 		}
 		if wanted == largestTimestamp && hit != nil && f.timestamp > hit.timestamp ||
-			wanted >= 0 && f.timestamp >= wanted && (found < 0 || offset < found) {
-			p.model.suspect(a, excused, "timestamp %d is listed at offset %d of %v, but offset %d has %d", wanted, found, p,
-				offset, f.timestamp)
+			wanted >= 0 && f.timestamp >= wanted && (found < 0 || f.offset < found) {
+			p.model.suspect(a, func() bool { return differs(hit) || differs(f) },
+				"timestamp %d is listed at offset %d of %v, but offset %d has %d", wanted, found, p, f.offset,
+				f.timestamp)
 		}
 	}
 }

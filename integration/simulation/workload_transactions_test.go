@@ -70,13 +70,14 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 		return err
 	}
 	number := len(t.history)
-	txn := &transaction{model: &a.model, name: fmt.Sprint(t.id, ".", number), begun: time.Now()}
+	txn := &transaction{model: &a.model, id: t.id, name: fmt.Sprint(t.id, ".", number), begun: time.Now()}
 	for range 1 + a.random.IntN(4) {
 		txn.partitions = append(txn.partitions, oneOf(a.random, t.partitions()...))
 	}
 	t.history = append(t.history, txn)
 	if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch && !t.lossy {
-		a.suspectUnlessLost(time.Time{}, []string{transactionsTopic}, "%s gets producer epoch %d again", t.id, epoch)
+		a.suspectUnless(func() bool { return a.model.lostState(transactionsTopic, t.id, time.Time{}) },
+			"%s gets producer epoch %d again", t.id, epoch)
 	}
 	t.unused[id] = max(t.unused[id], int(epoch)+1)
 	for _, p := range txn.partitions {
@@ -86,6 +87,7 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 		}
 		if !txn.reusesEpoch {
 			p.note(a, record, "acknowledged")
+			t.noteFinished(a, number)
 		}
 		time.Sleep(upTo(a.random, oneOf(a.random, time.Millisecond, time.Millisecond, a.session)))
 	}
@@ -101,6 +103,17 @@ func (t *transactor) transact(a *actor, client *kgo.Client) error {
 		return client.EndTransaction(ctx, kgo.TryAbort)
 	}
 	return txn.commit(ctx, a, client)
+}
+
+// noteFinished is for a transaction that has written a record. Its coordinator has ended all earlier ones by then.
+func (t *transactor) noteFinished(a *actor, number int) {
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	for _, earlier := range t.history[:number] {
+		if earlier.finished.IsZero() {
+			earlier.finished = time.Now()
+		}
+	}
 }
 
 // commit ends the client's transaction, and tells the ledger.
@@ -151,7 +164,7 @@ func (t *transactor) checkOffset(a *actor) {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
 	for _, number := range t.offsets {
-		if txn := t.history[number]; int64(number) >= offset && !a.model.lostSince(txn.begun, offsetsTopic) {
+		if txn := t.history[number]; int64(number) >= offset && !a.model.lostState(offsetsTopic, t.id, txn.begun) {
 			txn.decide(a, int64(number) == offset, fmt.Sprintf("its group has offset %d", offset))
 		}
 	}

@@ -48,7 +48,7 @@ func makeMistake(a *actor, admin *kadm.Client, client *rawClient, t *topic) {
 	switch a.random.IntN(8) {
 	case 0:
 		limit := setting(settings.UndoMs, oneOf(a.random, 0, 1000, longestWait.Milliseconds()))
-		_, err := alterTopic(admin, t.name, []string{limit})
+		err := a.alterTopic(admin, t.name, []string{limit})
 		a.tracef("altered %s to %s: %v", t.name, limit, err)
 	case 1, 2:
 		alterRetention(a, admin, t, 4000)
@@ -58,7 +58,7 @@ func makeMistake(a *actor, admin *kadm.Client, client *rawClient, t *topic) {
 }
 
 func alterRetention(a *actor, admin *kadm.Client, t *topic, ms int) {
-	_, err := alterTopic(admin, t.name, []string{setting("retention.ms", ms), "retention.bytes=-1"})
+	err := a.alterTopic(admin, t.name, []string{setting("retention.ms", ms), "retention.bytes=-1"})
 	a.tracef("altered %s to a retention of %d ms: %v", t.name, ms, err)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -71,7 +72,8 @@ func undoTopics(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
 		drops := a.random.IntN(3) > 0
-		a.within(longestWait+2*retryTimeout, "the deleted topics have left disks and bucket", func() error {
+		timeout := a.afterCleanup(longestWait + 2*retryTimeout)
+		a.within(timeout, "the deleted topics have left disks and bucket", func() error {
 			time.Sleep(time.Second)
 			err := deleteUndone(admin)
 			if drops {
@@ -147,7 +149,9 @@ func (u *undoer) leaveTransactionOpen() {
 	if _, _, err := client.ProducerID(ctx); err != nil || client.BeginTransaction() != nil {
 		return
 	}
-	open := &transaction{model: &u.model, name: fmt.Sprint("of ", p), begun: time.Now(), partitions: []*partition{p}}
+	open := &transaction{
+		model: &u.model, id: undoneGroup, name: fmt.Sprint("of ", p), begun: time.Now(), partitions: []*partition{p},
+	}
 	record, _ := p.newRecord(u.actor, origin{transaction: open})
 	u.tracef("left a transaction open in %v: %v", p, client.ProduceSync(ctx, record).FirstErr())
 }
@@ -155,7 +159,7 @@ func (u *undoer) leaveTransactionOpen() {
 // expectKept fails the run if the topic is gone for good before its wait is over. Its oldest record decides the wait.
 func (u *undoer) expectKept(deleted time.Time) {
 	p := u.partition
-	lost := u.mayHaveLost(p.topic.name, 0)
+	lost := u.mayHaveLost(p.id)
 	u.model.mu.Lock()
 	defer u.model.mu.Unlock()
 	_, exists := u.model.newest.HeadingByID(p.id.ID)
@@ -177,7 +181,7 @@ func (u *undoer) checkIfPresent() {
 // commit commits the offset after the last record that is known.
 func (u *undoer) commit() {
 	u.model.mu.Lock()
-	end := int64(len(u.partition.facts))
+	end := u.partition.end()
 	u.model.mu.Unlock()
 	var offsets kadm.Offsets
 	offsets.AddOffset(u.partition.topic.name, 0, end, -1)
@@ -225,7 +229,9 @@ func (u *undoer) noteListing(listed *view.DeletedPartition) {
 	u.model.mu.Lock()
 	leader := p.spec.Leader
 	if listed.State != view.UndoComplete {
-		p.excuses = append(p.excuses, &excuse{from: listed.End, epoch: p.spec.Epoch})
+		skips := u.model.newest.FeatureLevel(command.Feature) >= command.Level9
+		p.addLoss(&loss{from: listed.End, epoch: p.spec.Epoch, skipsOffsets: skips})
+		p.mayHaveGap = true // the level may be raised before the undo
 	}
 	u.model.mu.Unlock()
 	// An undo moves an offset back to the end. After an earlier loss, the commit may have been above it.
@@ -260,8 +266,10 @@ func (u *undoer) check() error {
 		return fmt.Errorf("fetch the offset: %w", errors.Join(err, kerr.RequestTimedOut))
 	}
 	if u.sampleReplicas(); found < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
-		u.suspectUnlessLost(u.asked, []string{offsetsTopic, p.topic.name}, "offset %d of %v was committed before its "+
-			"deletion, and %d is fetched", u.acknowledged, p, found)
+		committed := u.asked
+		u.suspectUnless(func() bool {
+			return u.model.lostState(offsetsTopic, undoneGroup, committed) || p.lost(anyOffset, committed)
+		}, "offset %d of %v was committed before its deletion, and %d is fetched", u.acknowledged, p, found)
 	}
 	return nil
 }
@@ -338,11 +346,9 @@ func (s *simulation) findUndone(topics []*undoer) error {
 	if err := s.findLogs(func(name string) bool { return strings.HasPrefix(name, undonePrefix) }); err != nil {
 		return err
 	}
-	if s.observer.wasReset() { // a restore or a quorum recovery leaves objects behind
-		return nil
-	}
 	return s.bucket.List(context.Background(), "", "", func(object objectstore.ObjectInfo) error {
-		if slices.ContainsFunc(topics, func(u *undoer) bool { return strings.Contains(object.Key, u.partition.id.ID.Hex()) }) {
+		belongs := func(u *undoer) bool { return strings.Contains(object.Key, u.partition.id.ID.Hex()) }
+		if slices.ContainsFunc(topics, belongs) && !s.isLeftover(object.Key) {
 			return errors.New("the bucket has " + object.Key)
 		}
 		return nil
