@@ -35,7 +35,7 @@ func judgeLog(p *image.Partition, epoch kafka.LeaderEpoch, lost []kafka.BrokerID
 		return logGone
 	case outdated && (some || epoch > p.Epoch), some && !slices.ContainsFunc(left, p.CountsOn) && !witnessed:
 		return logBehind
-	case slices.ContainsFunc(slices.Concat(p.ISR, p.Eligible, p.Witnesses), isLost):
+	case some: // one that was not in sync may have caught up, or won an unclean election
 		return logUnproven
 	}
 	return logComplete
