@@ -3,6 +3,7 @@ package restore
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
@@ -115,7 +116,31 @@ func (c *recovery) setCeilings() error {
 			}
 		}
 	}
+	c.warnOfUnproven()
 	return nil
+}
+
+// warnOfUnproven names the topics that may have lost records, and that no list of the report has for that reason.
+func (c *recovery) warnOfUnproven() {
+	gaps := map[kafka.TopicPartition]bool{}
+	for _, gap := range c.report.Gaps {
+		gaps[kafka.TopicPartition{Topic: gap.Topic, Partition: gap.Partition}] = true
+	}
+	var names []string
+	for topic := range c.image().Headings() {
+		for i, state := range c.logs[topic.ID] {
+			if state == logUnproven && !gaps[kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}] &&
+				!kafka.IsInternalTopic(topic.Name) && !c.found.Linked(topic.ID) {
+				names = append(names, topic.Name)
+				break
+			}
+		}
+	}
+	if len(names) > 0 {
+		c.report.warn("If the lost nodes ran longer than the surviving ones, these topics may have lost acknowledged "+
+			"records, and reuse their offsets: %s. In that case, check their groups and reset other readers.",
+			strings.Join(names, ", "))
+	}
 }
 
 func (c *recovery) highestCommitted() map[kafka.TopicIDPartition]int64 {
