@@ -12,7 +12,7 @@ import (
 )
 
 // takeOffsets caps the surviving committed offsets at what is left of each log, and gives the groups whose partition of
-// __consumer_offsets is gone those of the checkpoint. Both use the metadata of an undo.
+// __consumer_offsets is gone or behind those of the checkpoint that they lack. Both use the metadata of an undo.
 func (c *recovery) takeOffsets() error {
 	stored := c.image().FeatureLevel(command.Feature) >= command.Level3
 	ends, byTopic := map[kafka.TopicID][]int64{}, map[kafka.TopicID][]command.SavedGroup{}
@@ -24,9 +24,14 @@ func (c *recovery) takeOffsets() error {
 			}
 		}
 	}
+	behind := false
 	for _, group := range c.found.Groups {
-		switch {
-		case !c.lostOffsets(group.Name):
+		switch state := c.offsetsLog(group.Name); {
+		case state == logBehind:
+			if behind = true; stored {
+				c.collectOffsets(byTopic, group, ends)
+			}
+		case state != logGone:
 		case len(group.Shares) > 0:
 			c.report.warn("Only lost nodes had the state of share group %s. It starts again by "+
 				"share.auto.offset.reset: set its offsets before its members start.", group.Name)
@@ -36,6 +41,11 @@ func (c *recovery) takeOffsets() error {
 		case c.collectOffsets(byTopic, group, ends):
 			c.report.Groups = append(c.report.Groups, group.Name)
 		}
+	}
+	if behind {
+		c.report.warn("The surviving replicas of %s may be outdated. Groups may return to older offsets, and share "+
+			"groups may start again by share.auto.offset.reset: check their offsets before their members start.",
+			kafka.GroupMetadataTopic)
 	}
 	for id, groups := range byTopic {
 		if err := c.left.AddOffsets(id, groups, c.found.Newer); err != nil {
@@ -69,10 +79,13 @@ func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 	return c.left.CapOffsets(topic.ID, c.now.UnixMilli(), ends)
 }
 
-// lostOffsets reports whether no replica of a group's partition of __consumer_offsets survives.
-func (c *recovery) lostOffsets(group string) bool {
+// offsetsLog returns the state of a group's partition of __consumer_offsets.
+func (c *recovery) offsetsLog(group string) logState {
 	topic, found := c.image().Heading(kafka.GroupMetadataTopic)
-	return !found || c.logs[topic.ID][kafka.CoordinatorPartition(group, topic.PartitionCount)] == logGone
+	if !found {
+		return logGone
+	}
+	return c.logs[topic.ID][kafka.CoordinatorPartition(group, topic.PartitionCount)]
 }
 
 // collectOffsets adds a group's offsets of existing topics, at most up to ends, and reports whether it has any.
