@@ -105,6 +105,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	})
 	parts.OnStop(p.coordinators.Drain)
 	h.tier.SetCommits(p.coordinators.Commits)
+	h.tier.SetOutcomes(h.rewriter.WasCommitted)
 	looked := &upkeep.Partitions{
 		Image: b.Meta.Image, Logs: b.Logs, Replicas: p.replicas, Manifests: h.tier.Manifests(), Rewriter: h.rewriter,
 		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: h.disowned,

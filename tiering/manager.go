@@ -117,6 +117,9 @@ func (m *Manager) SetReplicas(replicas upload.Replicas) { m.uploader.SetReplicas
 // SetCommits is called before Run.
 func (m *Manager) SetCommits(commits upload.Commits) { m.uploader.SetCommits(commits) }
 
+// SetOutcomes is called before Run.
+func (m *Manager) SetOutcomes(outcomes upload.Outcomes) { m.uploader.SetOutcomes(outcomes) }
+
 // Run copies, reads and collects until ctx ends.
 func (m *Manager) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)

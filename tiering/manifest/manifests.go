@@ -89,6 +89,15 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	if known := m.lookup(tp); known != nil && partition.Tier != nil && known.tree.Version >= partition.Tier.Version {
 		return known.tree, nil
 	}
+	tree, err := m.Read(topic, tp)
+	if err == nil {
+		m.keep(&kept{key: tp, bytes: treeBytes + itemBytes*int64(len(tree.items)), tree: tree})
+	}
+	return tree, err
+}
+
+// Read is Get without the cache. The topic may be a deleted one.
+func (m *Manifests) Read(topic image.Heading, tp kafka.TopicIDPartition) (*Tree, error) {
 	tier, items, err := m.options.Source.Items(tp)
 	switch {
 	case err != nil:
@@ -99,12 +108,10 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	if err := check(items); err != nil {
 		return nil, fmt.Errorf("the manifest of %s is inconsistent: %w", tp, errors.Join(err, kafka.KafkaStorageError))
 	}
-	tree := &Tree{
+	return &Tree{
 		Start: tier.Start, End: tier.End, Version: tier.Version, Bytes: tier.Bytes, Count: tier.Segments,
 		ShownStart: tier.ShownStart(), LeaderEpoch: tier.LeaderEpoch, manifests: m, tp: tp, topic: topic, items: items,
-	}
-	m.keep(&kept{key: tp, bytes: treeBytes + itemBytes*int64(len(items)), tree: tree})
-	return tree, nil
+	}, nil
 }
 
 // check tells whether items form a run: each range begins where the one before it ends, so that an offset between the

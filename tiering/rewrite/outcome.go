@@ -19,8 +19,11 @@ import (
 func (r *Rewriter) WasCommitted(ctx context.Context, tp kafka.TopicIDPartition, t storage.OpenTransaction) (
 	bool, error,
 ) {
-	topic, found := r.options.Metadata.Image().HeadingByID(tp.ID)
-	if !found {
+	img := r.options.Metadata.Image()
+	topic, found := img.HeadingByID(tp.ID)
+	if deleted, isDeleted := img.Deleted(tp.ID); isDeleted { // for its last upload
+		topic = deleted.Topic.Heading()
+	} else if !found {
 		return false, kafka.UnknownTopicID
 	}
 	l := &Log{Rewriter: r, tp: tp, topic: topic}
@@ -56,7 +59,7 @@ func isDamage(err error) bool { return errors.As(asDamage(0, err), new(*DamagedE
 func (l *Log) segmentsFrom(ctx context.Context, offset int64) (entries []command.SegmentEntry, err error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	tree, err := l.options.Manifests.Read(l.topic, l.tp)
 	if err != nil {
 		return nil, err
 	}

@@ -29,8 +29,14 @@ type Last struct {
 type Commits func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
 	map[int64]int16, error)
 
+// Outcomes reads from the remote segments whether a transaction with uploaded records was committed.
+type Outcomes func(context.Context, kafka.TopicIDPartition, storage.OpenTransaction) (bool, error)
+
 // SetCommits is called before the first last upload. Without it, all open transactions are aborted.
 func (u *Uploader) SetCommits(commits Commits) { u.commits = commits }
+
+// SetOutcomes is called before the first last upload.
+func (u *Uploader) SetOutcomes(outcomes Outcomes) { u.outcomes = outcomes }
 
 // UploadLast makes one attempt to upload a log up to its end, as if this broker had been elected.
 //
@@ -99,6 +105,9 @@ func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partiti
 	}
 	end := log.EndOffset()
 	log.Lead(t.partition.Epoch)
+	if err := t.replaceLostMarkers(ctx, last, partition.Tier); err != nil {
+		return nil, 0, err
+	}
 	if err := t.endTransactions(ctx, last); err != nil {
 		return nil, 0, err
 	}
@@ -122,6 +131,32 @@ func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partiti
 	return jobs, aborted, err
 }
 
+// replaceLostMarkers gives the open transactions with uploaded records the outcome that the remote segments have. A
+// linked topic is left out: only an abort marker stops its copy after an undo.
+func (t *Task) replaceLostMarkers(ctx context.Context, last Last, tier *image.TierState) error {
+	topic, _ := headingOf(t.options.Metadata.Image(), last.Partition.ID.ID)
+	if t.uploader.outcomes == nil || tier.Segments == 0 || topic.Linked() {
+		return nil
+	}
+	for _, open := range last.Log.OpenTransactions() {
+		if !open.IsUploaded(storage.RemoteRange{StartOffset: tier.Start, EndOffset: tier.End}) {
+			continue
+		}
+		committed, err := t.uploader.outcomes(ctx, last.Partition.ID, open)
+		if err != nil {
+			return fmt.Errorf("read the outcome of the transaction at offset %d: %w", open.FirstOffset, err)
+		}
+		end := record.EndMarker{Type: record.Abort, CoordinatorEpoch: max(open.CoordinatorEpoch, 0)}
+		if committed {
+			end.Type = record.Commit
+		}
+		if err := t.appendMarker(last.Log, open.ProducerID, open.ProducerEpoch, end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // endTransactions commits the open transactions that their coordinators have committed, and aborts the others. An abort
 // has the next producer epoch: after an undo, the producer could otherwise add to its transaction and commit a part.
 func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
@@ -142,14 +177,21 @@ func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
 		if !committed {
 			end.Type, epoch = record.Abort, min(producer.Epoch, math.MaxInt16-1)+1
 		}
-		marker := record.NewEndMarker(producer.ProducerID, epoch, log.NowMs(), end)
-		_, err := log.Append(marker, record.Summary{Count: 1, MaxTimestamp: marker.MaxTimestamp(), Size: len(marker)},
-			storage.AppendOptions{
-				LeaderEpoch: t.partition.Epoch, AppendedAt: log.NowMs(), Origin: storage.FromCoordinator, UseReserve: true,
-			})
-		if err != nil {
-			return fmt.Errorf("end the transaction of producer %d: %w", producer.ProducerID, err)
+		if err := t.appendMarker(log, producer.ProducerID, epoch, end); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (t *Task) appendMarker(log *storage.Log, producerID int64, epoch int16, end record.EndMarker) error {
+	marker := record.NewEndMarker(producerID, epoch, log.NowMs(), end)
+	_, err := log.Append(marker, record.Summary{Count: 1, MaxTimestamp: marker.MaxTimestamp(), Size: len(marker)},
+		storage.AppendOptions{
+			LeaderEpoch: t.partition.Epoch, AppendedAt: log.NowMs(), Origin: storage.FromCoordinator, UseReserve: true,
+		})
+	if err != nil {
+		return fmt.Errorf("end the transaction of producer %d: %w", producerID, err)
 	}
 	return nil
 }

@@ -102,6 +102,7 @@ type Uploader struct {
 	options  Options
 	replicas Replicas
 	commits  Commits
+	outcomes Outcomes
 	metrics  metrics
 	slots    queue // for uploads under way
 	budget   *limit.Bytes
