@@ -42,10 +42,19 @@ type protection struct {
 // limit returns the ceiling that a restore would give the partition at least.
 func (p protection) limit(remoteEnd int64) int64 { return p.Ceiling(max(remoteEnd, p.pendingCeiling)) }
 
+// uploadedEnd returns the remote end offset that a restore finds without a checkpoint, or 0. That of an empty remote
+// log follows the log start offset, which only the metadata knows.
+func uploadedEnd(tier image.TierState) int64 {
+	if tier.Start >= tier.End {
+		return 0
+	}
+	return tier.End
+}
+
 // runsLow reports whether less than half of a report's margin is left, so that the next checkpoint must not wait for
 // the interval. A linked topic gets no ceiling.
 func (p protection) runsLow(img *image.Image, m mark) bool {
-	if m.Offset+m.margin()/2 <= p.limit(tierOf(img, m.tp).End) {
+	if m.Offset+m.margin()/2 <= p.limit(uploadedEnd(tierOf(img, m.tp))) {
 		return false
 	}
 	topic, _ := img.HeadingByID(m.tp.ID)

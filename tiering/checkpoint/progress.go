@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -60,7 +61,8 @@ type ledLog struct {
 func (l *ledLog) advance(tier *image.TierState, highWatermark, end int64, weight float64) Watermark {
 	ceiling := l.ceiling // it may have been cleared because the log has passed it
 	if tier != nil {
-		l.remoteEnd, l.ceiling, ceiling = tier.End, tier.Ceiling, max(ceiling, tier.Ceiling)
+		l.remoteEnd = cmp.Or(uploadedEnd(*tier), l.remoteEnd)
+		l.ceiling, ceiling = tier.Ceiling, max(ceiling, tier.Ceiling)
 	}
 	usedSince := func(offset int64) int64 {
 		switch {
@@ -119,7 +121,7 @@ func (w *Writer) sampleLogs() (marks []mark, unsaved bool) {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
 			l := before[tp]
 			if l == nil {
-				l = &ledLog{epoch: kafka.NoLeaderEpoch}
+				l = &ledLog{epoch: kafka.NoLeaderEpoch, remoteEnd: tierOf(img, tp).End}
 			}
 			p.led[tp] = l
 			highWatermark, end, leads := p.logs(tp, partition.Epoch)
