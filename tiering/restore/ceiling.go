@@ -50,7 +50,7 @@ func (p *Plan) SetCeilings() {
 			}
 			widened := *partition
 			widened.Watermark.Margin = max(partition.Watermark.Margin, partition.ReplacedMargin)
-			if unbounded {
+			if unbounded || len(partition.Damaged) > 0 { // uploads may have gone on behind an unreadable segment
 				widened.Watermark.Margin = checkpoint.MaxMargin
 			}
 			partition.Ceiling = widened.NextCeiling(partition.Seen)
