@@ -30,6 +30,8 @@ type planner struct {
 	resumes   bool               // surviving brokers may finish pending last uploads
 	// fences has, for some partitions, the lowest leader epoch whose uploads continue the log.
 	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch
+	// successors are the clusters whose rewind needs this plan.
+	successors []kafka.UUID
 }
 
 func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {

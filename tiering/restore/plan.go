@@ -24,6 +24,8 @@ type Options struct {
 	// CompleteUntil.
 	RewindGroups bool
 	RewindTo     time.Time
+
+	successors []kafka.UUID // whose rewind needs this plan
 }
 
 // Plan is what would come back.
@@ -156,7 +158,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &planner{
-		bucket: options.Bucket, cluster: cluster,
+		bucket: options.Bucket, cluster: cluster, successors: options.successors,
 		manifests: manifest.New(manifest.Options{
 			Source: read, Bucket: options.Bucket, ClusterID: cluster, CacheBytes: cacheBytes,
 		}),

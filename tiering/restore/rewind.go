@@ -114,18 +114,33 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		}
 		before = p.plan.CompleteUntil
 	}
-	older := map[committedKey]checkpoint.Offset{}
-	var olderGroups []checkpoint.Group
-	switch read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before); {
-	case err == nil:
-		p.plan.RewoundAt, olderGroups = read.Root.WrittenAt, read.Groups
-		for _, group := range read.Groups {
-			for _, offset := range group.Offsets {
-				older[keyOf(group.Name, &offset)] = offset
-			}
-		}
-	case !errors.Is(err, checkpoint.ErrNone):
+	read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before)
+	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
 		return err
+	}
+	found := err == nil
+	if found {
+		p.plan.RewoundAt = read.Root.WrittenAt
+		p.rewindTo(read.Groups)
+	}
+	if to.IsZero() && (!found || p.plan.RepeatsRestore()) {
+		if rewound, err := p.rewindToPredecessor(ctx); rewound || err != nil {
+			return err
+		}
+	}
+	if !found {
+		p.rewindTo(nil)
+	}
+	return nil
+}
+
+// rewindTo moves each committed offset back to that of some older groups, or else to the log start.
+func (p *planner) rewindTo(olderGroups []checkpoint.Group) {
+	older := map[committedKey]checkpoint.Offset{}
+	for _, group := range olderGroups {
+		for _, offset := range group.Offsets {
+			older[keyOf(group.Name, &offset)] = offset
+		}
 	}
 	p.rewindShares(olderGroups)
 	topics := p.topicsByName()
@@ -153,5 +168,4 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 			offset.Offset, offset.LeaderEpoch, offset.Metadata = target.Offset, target.LeaderEpoch, target.Metadata
 		}
 	}
-	return nil
 }

@@ -1,0 +1,68 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// rewindToPredecessor moves groups back as a restore of the cluster that this one was restored from would. A restored
+// cluster's own checkpoints do not reach back that far, and do not show whether its groups were rewound. It returns
+// false if there is no such cluster.
+func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
+	predecessor := p.plan.predecessor()
+	if predecessor.IsZero() || slices.Contains(p.successors, predecessor) {
+		return false, nil
+	}
+	theirs, err := MakePlan(ctx, Options{
+		Bucket: p.bucket, Cluster: predecessor, RewindGroups: true, successors: append(p.successors, p.cluster),
+	})
+	if errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived) || manifest.IsDamaged(err) ||
+		isDamage(err) {
+		theirs, err = &Plan{}, nil // its objects belong to the successor, which may have deleted them
+	}
+	if err != nil {
+		return false, err
+	}
+	p.rewindTo(theirs.Groups)
+	p.plan.Rewinds, p.plan.RewoundAt = joinRewinds(p.plan.Rewinds), theirs.RewoundAt
+	if p.plan.RepeatsRestore() {
+		p.plan.CompleteUntil = min(p.plan.CompleteUntil, theirs.CompleteUntil)
+	}
+	return true, nil
+}
+
+// predecessor returns the one cluster that topics were restored from, or zero if there are none or several.
+func (p *Plan) predecessor() (cluster kafka.UUID) {
+	for i := range p.Topics {
+		origins := p.Topics[i].Origins
+		if len(origins) < 2 {
+			continue
+		}
+		from := origins[len(origins)-2]
+		if !cluster.IsZero() && from != cluster {
+			return kafka.UUID{}
+		}
+		cluster = from
+	}
+	return cluster
+}
+
+// joinRewinds makes one rewind of the successive ones of an offset.
+func joinRewinds(rewinds []Clamp) (joined []Clamp) {
+	index := map[Clamp]int{}
+	for _, rewind := range rewinds {
+		key := Clamp{Group: rewind.Group, Topic: rewind.Topic, Partition: rewind.Partition}
+		if i, found := index[key]; found {
+			joined[i].Restored = rewind.Restored
+			continue
+		}
+		index[key], joined = len(joined), append(joined, rewind)
+	}
+	return joined
+}
