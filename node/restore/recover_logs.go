@@ -9,7 +9,6 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	plan "github.com/firnlog/firn/tiering/restore"
 )
 
 // logState is what a recovery knows of the surviving replicas of a partition.
@@ -93,8 +92,8 @@ func (c *recovery) logEnds(id kafka.TopicID) []int64 {
 	return ends
 }
 
-func (c *recovery) hasCeilings(topic *plan.Topic) bool {
-	return c.image().FeatureLevel(command.Feature) >= command.Level9 && !c.found.Linked(topic.ID)
+func (c *recovery) hasCeilings() bool {
+	return c.image().FeatureLevel(command.Feature) >= command.Level9
 }
 
 // setCeilings keeps new records from the offsets of lost ones, in every tiered partition that may have lost some.
@@ -102,7 +101,7 @@ func (c *recovery) setCeilings() error {
 	committed := c.highestCommitted()
 	for i := range c.found.Topics {
 		topic := &c.found.Topics[i]
-		for j := 0; j < len(topic.Partitions) && c.hasCeilings(topic); j++ {
+		for j := 0; j < len(topic.Partitions) && c.hasCeilings(); j++ {
 			p, state := &topic.Partitions[j], c.logs[topic.ID][j]
 			tp, ceiling := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}, p.PendingCeiling
 			// Only its leader knows where a surviving log starts, so that one must open the tier state.

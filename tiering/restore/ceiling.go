@@ -39,8 +39,9 @@ func (p *Plan) SetCeilings() {
 	// The reported margin only covers the time until the next checkpoint, and older levels report none.
 	unbounded := len(p.Damaged) > 0 || p.unreadableSuccessor || p.Checkpoint.FeatureLevel < command.Level9
 	for topic := range p.allTopics() {
-		// A link keeps its source's offsets. The registry is the only writer of its topic, and compares leader epochs.
-		if !topic.Tiered || p.linked(topic.ID) || settings.IsRegistryManaged(topic.Configs) {
+		// The registry is the only writer of its topic, and compares leader epochs. A linked topic needs a ceiling too,
+		// because it may be promoted without its source.
+		if !topic.Tiered || settings.IsRegistryManaged(topic.Configs) {
 			continue
 		}
 		for i := range topic.Partitions {

@@ -66,7 +66,7 @@ func TestACeilingLiesAboveAllThatAClientMayHaveSeen(t *testing.T) {
 		"the registry's topic":              {change: func(p *Plan) { p.Topics[0].Configs[settings.RegistryManaged] = "true" }},
 		"a linked topic": {change: func(p *Plan) {
 			p.TopicLinks = map[kafka.TopicID]*image.TopicLink{eventsID: {State: image.LinkCopying}}
-		}},
+		}, want: 150 + margin},
 		"a promoted topic": {change: func(p *Plan) {
 			p.TopicLinks = map[kafka.TopicID]*image.TopicLink{eventsID: {State: image.LinkOpen}}
 		}, want: 150 + margin},
