@@ -143,9 +143,14 @@ const (
 	MaxMargin = 1 << 30
 )
 
-// Ceiling returns the first offset that no client can have seen, given the highest one that is known otherwise.
-func (w Watermark) Ceiling(seen int64) int64 {
-	return max(w.Offset, seen) + w.margin()
+// maxLead keeps a ceiling from overflowing. A group can commit any number, but no log gets this far unnoticed.
+const maxLead = 1 << 52
+
+// Ceiling returns the first offset that no client can have seen, given an offset that the log has reached, and the
+// highest one that others claim, such as a committed offset.
+func (w Watermark) Ceiling(reached, claimed int64) int64 {
+	reached = max(w.Offset, reached)
+	return reached + min(max(claimed, reached)-reached, maxLead) + w.margin()
 }
 
 func (w Watermark) margin() int64 { return min(max(w.Margin, MinMargin), MaxMargin) }

@@ -40,7 +40,9 @@ type protection struct {
 }
 
 // limit returns the ceiling that a restore would give the partition at least.
-func (p protection) limit(remoteEnd int64) int64 { return p.Ceiling(max(remoteEnd, p.pendingCeiling)) }
+func (p protection) limit(remoteEnd int64) int64 {
+	return p.Ceiling(max(remoteEnd, p.pendingCeiling), 0)
+}
 
 // uploadedEnd returns the remote end offset that a restore finds without a checkpoint, or 0. That of an empty remote
 // log follows the log start offset, which only the metadata knows.

@@ -16,9 +16,6 @@ import (
 // undoReadTimeout keeps an undo that has waited for last uploads below the timeout of the command line.
 const undoReadTimeout = 5 * time.Second
 
-// maxCommitted keeps a ceiling from overflowing. A group can commit any number, but no log gets this far.
-const maxCommitted = 1 << 52
-
 // UndoCeilings finds the ceilings of a deleted topic that comes back without its last records.
 type UndoCeilings struct {
 	Bucket objectstore.Bucket
@@ -71,7 +68,7 @@ func undoCeilings(deleted *image.DeletedTopic, saved []Partition, leastMargin in
 			continue
 		}
 		for _, offset := range group.Offsets {
-			committed[offset.Partition] = max(committed[offset.Partition], min(offset.Offset, maxCommitted))
+			committed[offset.Partition] = max(committed[offset.Partition], offset.Offset)
 		}
 	}
 	ceilings := make([]int64, len(deleted.Uploads))
@@ -84,7 +81,7 @@ func undoCeilings(deleted *image.DeletedTopic, saved []Partition, leastMargin in
 			watermark = saved[i].Watermark
 		}
 		watermark.Margin = max(watermark.Margin, leastMargin)
-		ceilings[i] = watermark.Ceiling(max(p.Tier.End, p.Tier.Ceiling, committed[int32(i)]))
+		ceilings[i] = watermark.Ceiling(max(p.Tier.End, p.Tier.Ceiling), committed[int32(i)])
 	}
 	return ceilings
 }

@@ -45,8 +45,19 @@ func TestTheCeilingsOfAnUndoCoverWatermarksCommittedOffsetsAndPendingCeilings(t 
 
 func TestNoCommittedOffsetMakesTheCeilingOfAnUndoOverflow(t *testing.T) {
 	groups := []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Partition: 1, Offset: math.MaxInt64}}}}
-	if got := undoCeilings(lossyTopic(), nil, 0, groups)[1]; got != maxCommitted+MinMargin {
+	if got := undoCeilings(lossyTopic(), nil, 0, groups)[1]; got != 100+maxLead+MinMargin {
 		t.Errorf("the ceiling is %d", got)
+	}
+}
+
+func TestACeilingRisesWithEveryLossWhateverAGroupHasCommitted(t *testing.T) {
+	var reached int64
+	for range 3 {
+		ceiling := Watermark{}.Ceiling(reached, math.MaxInt64)
+		if want := reached + maxLead + MinMargin; ceiling != want {
+			t.Fatalf("the ceiling of a log that has reached %d is %d, want %d", reached, ceiling, want)
+		}
+		reached = ceiling
 	}
 }
 

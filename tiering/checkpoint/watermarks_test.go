@@ -137,8 +137,8 @@ func TestALaterEpochWinsAndStillCoversTheLostOffsets(t *testing.T) {
 			must(t, err)
 		}
 		must(t, f.nodes[1].writer.Flush(t.Context()))
-		if got := f.expectOffset(100); got.Ceiling(0) < 8_800_000 {
-			t.Errorf("the ceiling is %d", got.Ceiling(0))
+		if got := f.expectOffset(100); got.Ceiling(0, 0) < 8_800_000 {
+			t.Errorf("the ceiling is %d", got.Ceiling(0, 0))
 		}
 	})
 }
@@ -191,7 +191,7 @@ func TestTheMarginCoversRecordsAboveAStalledHighWatermark(t *testing.T) {
 		for minute := range int64(90) {
 			f.setLog(events, 0, minute*100_000)
 			f.pass(time.Minute)
-			if got := f.expectOffset(0).Ceiling(0); got < minute*100_000 {
+			if got := f.expectOffset(0).Ceiling(0, 0); got < minute*100_000 {
 				t.Fatalf("the ceiling is %d after %d minutes", got, minute)
 			}
 		}
@@ -237,7 +237,7 @@ func TestABurstGetsAnEarlyCheckpointAndNoAlarm(t *testing.T) {
 		written := f.checkpointsOf(func() {
 			f.produce(1_000_000, 3*sampleInterval, quiet)
 			f.produce(1_000_000, 5*time.Minute, func(end int64) {
-				if quiet(end); f.saved().Watermark.Ceiling(0) < end {
+				if quiet(end); f.saved().Watermark.Ceiling(0, 0) < end {
 					t.Fatalf("the log ends at %d, and the checkpoint has %+v", end, f.saved().Watermark)
 				}
 			})
@@ -262,7 +262,7 @@ func TestALogThatOutrunsItsCheckpointIsReported(t *testing.T) {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			f.produce(10_000, 10*time.Minute, nil)
 			outage(f, true)
-			limit := f.saved().Watermark.Ceiling(0)
+			limit := f.saved().Watermark.Ceiling(0, 0)
 			if end := f.produce(10_000, 15*time.Minute, nil); end > limit || len(f.nodes[2].writer.Outrun()) > 0 {
 				t.Fatalf("without the %s: %+v at offset %d of %d", name, f.nodes[2].writer.Outrun(), end, limit)
 			}
@@ -320,7 +320,7 @@ func TestRestoredPartitionsInheritTheWatermarksOfTheLostCluster(t *testing.T) {
 			f.cluster, f.meta.recorded = theirs, nil
 			f.setLog(events, 0, 0)
 			f.editEvents(func(topic *image.Topic, p *image.Partition) {
-				topic.Origins, p.Leader, p.Epoch, p.Tier.Ceiling = []kafka.UUID{ours, theirs}, 1, 9, lost.Ceiling(0)
+				topic.Origins, p.Leader, p.Epoch, p.Tier.Ceiling = []kafka.UUID{ours, theirs}, 1, 9, lost.Ceiling(0, 0)
 			})
 			if deleted {
 				f.deleteEvents()
@@ -329,7 +329,7 @@ func TestRestoredPartitionsInheritTheWatermarksOfTheLostCluster(t *testing.T) {
 			}
 			f.start(1)
 			got := f.expectOffset(end)
-			if got.Margin < lost.Margin*9/10 || got.Margin > lost.Margin || f.saved().Ceiling != lost.Ceiling(0) {
+			if got.Margin < lost.Margin*9/10 || got.Margin > lost.Margin || f.saved().Ceiling != lost.Ceiling(0, 0) {
 				t.Errorf("the first checkpoint has %+v after %+v", f.saved(), lost)
 			}
 		})

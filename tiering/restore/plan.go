@@ -105,7 +105,7 @@ type Partition struct {
 // NextCeiling returns the ceiling after a loss of records, given the highest offset that is known otherwise, such as a
 // committed one.
 func (p *Partition) NextCeiling(seen int64) int64 {
-	return p.Watermark.Ceiling(max(p.End, p.PendingCeiling, seen))
+	return p.Watermark.Ceiling(max(p.End, p.PendingCeiling), seen)
 }
 
 // ShownStart returns the log start offset that clients see.
