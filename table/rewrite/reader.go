@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress/zstd"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
@@ -54,8 +55,10 @@ func Open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile,
 	if r.object.key, err = storage.Key(file.Path); err != nil {
 		return nil, err
 	}
+	// The default codec shares its decoders within the process, but their channels belong to one synctest bubble.
 	r.file, err = parquet.OpenFile(&r.object, file.Size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
-		parquet.SkipMagicBytes(true), parquet.OptimisticRead(true), parquet.ReadBufferSize(readBytes))
+		parquet.SkipMagicBytes(true), parquet.OptimisticRead(true), parquet.ReadBufferSize(readBytes),
+		parquet.FileCompressionCodecs(new(zstd.Codec)))
 	switch {
 	case err != nil:
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/parquet-go/parquet-go"
 
@@ -206,6 +207,17 @@ func TestReadsFilesOfOtherWritersAndSkipsRows(t *testing.T) {
 		parquet.Compression(&parquet.Gzip))
 	for _, step := range []int{1, 7, 131, 299, 650} {
 		equal(t, must(readAll(t, storage, file, schema, int64(step))), expected(t, schema, values, step))
+	}
+}
+
+// A shared decoder would end the test binary in the second bubble.
+func TestReadersShareNoZstdDecoder(t *testing.T) {
+	_, storage := setUp(t)
+	file, schema, values := foreignFile(t, storage, 10, parquet.Compression(&parquet.Zstd))
+	for range 10 {
+		synctest.Test(t, func(t *testing.T) {
+			equal(t, must(readAll(t, storage, file, schema, 1)), expected(t, schema, values, 1))
+		})
 	}
 }
 
