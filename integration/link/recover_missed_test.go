@@ -2,12 +2,13 @@ package link
 
 import (
 	"fmt"
-	"regexp"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/metastore/image"
@@ -86,7 +87,11 @@ func TestMissedPromotionAndLinkDeletionLeaveTheTopicOpen(t *testing.T) {
 					w.mustChange(w.target.links().Delete(w.Ctx(), "old"))
 				}
 				time.Sleep(2 * time.Minute)
-				w.target.recoverFirstNode()
+				gaps := w.target.recoverFirstNode().Gaps
+				gaps = slices.DeleteFunc(gaps, func(gap firn.OffsetGap) bool { return gap.Topic != "a" })
+				if len(gaps) != 1 {
+					w.Fatalf("the gaps of topic a are %+v, want one", gaps)
+				}
 				time.Sleep(10 * time.Second)
 				w.Equal("records", w.target.Read("a"), "0:x 1:own")
 				w.Equal("paused copy", w.storedState("a", image.LinkPaused), false)
@@ -95,8 +100,8 @@ func TestMissedPromotionAndLinkDeletionLeaveTheTopicOpen(t *testing.T) {
 				if deleted {
 					w.Equal("links", len(w.target.Image().Links()), 0)
 				}
-				records := regexp.MustCompile(`\d+:later`).ReplaceAllString(w.target.Read("a"), "later") // after a gap
-				w.Equal("records after a write", records, "0:x 1:own later")
+				want := fmt.Sprintf("0:x %d:later 1:own", gaps[0].Ceiling) // sorted as text
+				w.Equal("records after a write", w.target.Read("a"), want)
 			})
 		})
 	}

@@ -89,6 +89,27 @@ func (h *host) restore(cluster kafka.UUID) *host {
 	return h
 }
 
+// runWithBothRestores runs a test in which the restore of the source leaves a gap, and one in which it reuses offsets.
+func runWithBothRestores(t *testing.T, body func(w *world, options firn.RestoreOptions)) {
+	for name, reuse := range map[string]bool{"with a gap": false, "with reused offsets": true} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(w *world) {
+				body(w, firn.RestoreOptions{Cluster: w.source.Image().ClusterID, ReuseOffsets: reuse})
+			})
+		})
+	}
+}
+
+// restoreSource replaces the stopped source, and returns the offset of the next record of orders.
+func (w *world) restoreSource(options firn.RestoreOptions) int64 {
+	w.Helper()
+	w.source = w.newSource("restored", w.bucket)
+	w.source.RestoreWith(options)
+	tier := w.source.partition().Tier
+	w.Equal("there is a gap", tier.Ceiling > tier.End, !options.ReuseOffsets)
+	return max(tier.End, tier.Ceiling)
+}
+
 func (h *host) attachments() attach.Client { return node.Inspect(h.Node).Attachments() }
 
 func (h *host) status() attach.Status {

@@ -75,6 +75,6 @@ func TestAReplicaMustDetachItsSourceToRestoreIt(t *testing.T) {
 		w.Equal("claims", w.keys("/claim"), "[]")
 		w.Must(r.start().attachments().Detach(w.Ctx(), old.Hex()), r.restoreTopic(old, "orders"))
 		r.start().Write("orders", 0, "b")
-		w.Equal("records", r.Read("orders"), "0:a 1:b")
+		w.Equal("records", r.Read("orders"), "0:a 1000001:b") // after the smallest margin
 	})
 }

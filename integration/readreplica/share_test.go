@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/broker/share/window"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/metastore/image"
@@ -124,27 +125,25 @@ func TestShareGroupsRepeatNothingAfterElectionsInEitherCluster(t *testing.T) {
 }
 
 func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
-	run(t, func(w *world) {
+	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
 		topic, _ := w.source.Image().Heading("orders")
-		cluster := w.source.Image().ClusterID
 		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		k := w.replica().worker(earliest)
 		w.Equal("records", k.drain(), "0:a 1:b 2:c")
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
-		w.source = w.newSource("restored", w.bucket).restore(cluster)
+		next := w.restoreSource(options)
 		w.upload("x y", "z")
-		w.Equal("records after the source's restore", k.drain(), "1:x 2:y 3:z")
+		w.Equal("records after the source's restore", k.drain(), fmt.Sprintf("%d:x %d:y %d:z", next, next+1, next+2))
 	})
 }
 
 func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.T) {
-	run(t, func(w *world) {
+	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
 		topic, _ := w.source.Image().Heading("orders")
-		source := w.source.Image().ClusterID
 		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
@@ -160,7 +159,7 @@ func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.
 
 		w.seen.SetRules(refuse("/meta/")) // the replica never sees the shorter log
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
-		w.source = w.newSource("restored", w.bucket).restore(source)
+		w.restoreSource(options)
 		w.upload("x y z")
 		w.seen.SetRules()
 		settle()

@@ -52,10 +52,10 @@ func (h *host) expectExport(lake objectstore.Bucket, rows int, diverged ...expor
 }
 
 func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
-	run(t, func(w *world) {
+	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
 		topic, _ := w.source.Image().Heading("orders")
-		cluster, lake := w.source.Image().ClusterID, objectstore.NewMemory()
+		lake := objectstore.NewMemory()
 		w.source.Bucket.SetRules(refuseCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
@@ -63,7 +63,7 @@ func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 		r.expectExport(lake, 3)
 
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
-		w.source = w.newSource("restored", w.bucket).restore(cluster)
+		w.restoreSource(options)
 		w.seen.SetRules(refuse("/seg/")) // the replica gets the new manifest, but not its leader epochs
 		w.upload("x y z")
 		if result, err := r.export(lake); err == nil {

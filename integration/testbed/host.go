@@ -78,8 +78,14 @@ func (h *Host) Start() {
 // Restore restores a cluster from the host's bucket, and starts it.
 func (h *Host) Restore(cluster kafka.UUID) {
 	h.Helper()
+	h.RestoreWith(firn.RestoreOptions{Cluster: cluster})
+}
+
+// RestoreWith is Restore with options.
+func (h *Host) RestoreWith(options firn.RestoreOptions) {
+	h.Helper()
 	config, dependencies := h.Setup()
-	report, err := firn.Restore(h.Ctx(), config, dependencies, firn.RestoreOptions{Cluster: cluster})
+	report, err := firn.Restore(h.Ctx(), config, dependencies, options)
 	h.Must(err)
 	h.Equal("groups that were not restored", len(report.NotCommitted), 0)
 	h.Start()
