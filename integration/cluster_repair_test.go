@@ -100,7 +100,7 @@ func TestReplicasOfARestoredClusterCopyNoHistory(t *testing.T) {
 		c.crash(loseAllUnsynced, 1, 2, 3)
 		c.wipe(1, 2, 3)
 
-		c.restore(1, firn.RestoreOptions{})
+		next := endOf(t, c.restore(1, firn.RestoreOptions{}), "t").NextOffset
 		c.begin(1, 2, 3)
 		c.voting(1, 2, 3)
 		c.inSync("t")
@@ -108,11 +108,12 @@ func TestReplicasOfARestoredClusterCopyNoHistory(t *testing.T) {
 			t.Errorf("brokers have copied %v bytes; for the same records %v at first", again, history)
 		}
 		sent = slices.Concat(sent, c.batches("t", 0, 1000, 20))
+		expectEqual(t, "first new offset", sent[1000].Offset, next)
 		if more := c.total(copied); more == 0 || more > history/10 {
 			t.Errorf("brokers have copied %v bytes of new records", more)
 		}
 		c.crash(loseAllUnsynced, 1)
 		c.within(time.Minute, "another node leads", func() bool { return c.leaderOf("t", 0) > 1 })
-		expectSame(t, c.read("t", 0, 0), sent)
+		expectSame(t, c.everything("t", 0), sent)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
@@ -36,16 +37,20 @@ func (c *cluster) addToNode(options firn.RestoreOptions) {
 }
 
 func TestARestoreDoesNotReplaceADeletedTopicThatCanBeBroughtBack(t *testing.T) {
-	intoAnotherNode(t, func(c *cluster) { c.batches("t", 0, 0, 20) }, func(c *cluster, options firn.RestoreOptions) {
+	var sent []*kgo.Record
+	write := func(c *cluster) { sent = append(sent, c.batches("t", 0, len(sent), 20)...) }
+	intoAnotherNode(t, write, func(c *cluster, options firn.RestoreOptions) {
 		c.addToNode(options)
-		c.batches("t", 0, 20, 20)
+		ceiling := c.ceilingOf("t")
+		write(c)
+		expectEqual(t, "first new offset", sent[20].Offset, ceiling)
 		c.deleteTopic("t")
 		c.sleep(5 * time.Second)
 		c.stop(4)
 		c.refusesRestore(4, options, "firn undo topic t")
 		c.begin(4)
 		c.undoTopic("t", "")
-		expectEqual(t, "records", len(c.read("t", 0, 0)), 40)
+		expectSame(t, c.everything("t", 0), sent)
 	})
 }
 

@@ -124,10 +124,12 @@ func TestShareStateSurvivesRestoreAndUndo(t *testing.T) {
 		c.batches("local", 0, 0, 30)
 		c.acceptQueued("local", 30).Close()
 		c.undoTopic("deleted", `{"as":"back"}`)
+		ceiling := c.ceilingOf("back")
+		c.expectQueueAt("back", 15, 1)
 		c.batches("back", 0, 20, 3)
-		c.expectQueueAt("back", 15, 4)
+		c.expectQueueAt("back", 15, 4+ceiling-20) // the lag counts the gap
 		c.acceptQueued("back", 4).Close()
-		c.expectQueueAt("back", 23, 0)
+		c.expectQueueAt("back", ceiling+3, 0)
 	})
 }
 
