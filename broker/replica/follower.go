@@ -6,8 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // NextFetch is what a follower asks its leader for.
@@ -100,6 +102,11 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 		return p.dropUnprovenTail(log, epoch)
 	case len(answer.Records) > 0:
 		p.chargeFetched(len(answer.Records))
+		if endsInDeletedPart(log, answer) {
+			if err := log.StartAs(epoch, log.EndOffset()); err != nil {
+				return err
+			}
+		}
 		if err := p.appendWithEpochs(log, epoch, answer); err != nil {
 			return err
 		}
@@ -111,12 +118,23 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	return p.followBorders(log, answer)
 }
 
+// endsInDeletedPart reports whether a log ends inside the leader's first batch, and has only records below the leader's
+// log start offset. Leader epochs cannot reveal a divergence there, and only an empty log accepts that batch.
+func endsInDeletedPart(log *storage.Log, answer Fetched) bool {
+	end := log.EndOffset()
+	if answer.LogStartOffset < end || log.LocalLogStartOffset() == end {
+		return false
+	}
+	first, _, err := record.Next(answer.Records)
+	return err == nil && first.BaseOffset() < end && end <= first.LastOffset()
+}
+
 // followBorders takes over how far the leader's log is committed, and where it begins.
 func (p *Partition) followBorders(log *storage.Log, answer Fetched) error {
 	p.leaderHighWatermark.Store(answer.HighWatermark)
 	p.noteLeaderStable(log, answer)
 	p.followHighWatermark()
-	if p.state.Load().tier != nil {
+	if p.state.Load().startedTier() != nil {
 		return nil // its start comes with the metadata
 	}
 	// A flush would raise the high watermark soon, but a fetch session does not repeat the log start offset.
@@ -130,6 +148,15 @@ func (p *Partition) followBorders(log *storage.Log, answer Fetched) error {
 		return log.MoveLogStart(start)
 	}
 	return nil
+}
+
+// startedTier returns the tier state, unless it holds only a ceiling. A quorum recovery creates such a state without
+// knowing the log start offset, which the leader's log has until uploads begin.
+func (s *leadership) startedTier() *image.TierState {
+	if s.tier != nil && s.tier.End == 0 && s.tier.Ceiling > 0 {
+		return nil
+	}
+	return s.tier
 }
 
 // followHighWatermark moves the high watermark to the leader's, as far as the log goes.
@@ -162,7 +189,7 @@ func (p *Partition) beginAgain(log *storage.Log, epoch kafka.LeaderEpoch, answer
 	if from < 0 {
 		return answer.Err
 	}
-	tier := p.state.Load().tier
+	tier := p.state.Load().startedTier()
 	if tier == nil && errors.Is(answer.Err, kafka.OffsetMovedToTieredStorage) {
 		return fmt.Errorf("%s is tiered on its leader, but not yet in this broker's metadata: %w",
 			p.topicPartition, answer.Err)

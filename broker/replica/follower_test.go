@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -130,5 +131,49 @@ func TestALateResponseOfAFormerLeaderIsNotReportedAsALoss(t *testing.T) {
 	}
 	if logged.Len() > 0 {
 		t.Errorf("the new leader logs %s", &logged)
+	}
+}
+
+// The follower has the offsets [0, 4), and the leader has the batch [2, 6).
+func TestAFollowerRestartsIfItEndsAtALogStartInsideTheLeadersBatch(t *testing.T) {
+	builder := record.NewBuilder(record.PlainProducer())
+	for range 4 {
+		builder.Append(1, []byte("key"), nil)
+	}
+	batch := builder.Build()
+	batch.SetBaseOffset(2)
+	batch.SetLeaderEpoch(2)
+	for name, c := range map[string]struct {
+		tier                    *image.TierState
+		leaderStart, start, end int64
+		err                     kafka.Errno
+	}{
+		"all its records are deleted":      {nil, 4, 4, 6, 0},
+		"the tier state is only a ceiling": {&image.TierState{Ceiling: 1000}, 4, 4, 6, 0},
+		"one of its records is not":        {nil, 3, 0, 4, kafka.CorruptMessage},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := onDisk(t, Options{BrokerID: 1})
+			for range 4 {
+				appendAs(t, m, 1)
+			}
+			img := replicated(4, 2, 1)
+			if c.tier != nil {
+				img = img.WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}}, c.tier)
+			}
+			p := m.follow(t, img)
+			err := p.TakeFetched(4, Fetched{Records: batch, HighWatermark: 6, LogStartOffset: c.leaderStart})
+			if start, end := p.log.LogStartOffset(), p.log.EndOffset(); kafka.CodeOf(err) != c.err || start != c.start || end != c.end {
+				t.Errorf("the log has [%d, %d): %v", start, end, err)
+			}
+		})
+	}
+}
+
+func TestAFollowerRestartsAtTheLeadersLogStartIfTheTierStateIsOnlyACeiling(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	p := m.follow(t, replicated(4, 2, 1).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}}, &image.TierState{Ceiling: 1000}))
+	if err := p.TakeFetched(4, Fetched{Err: kafka.OffsetOutOfRange, LogStartOffset: 10}); err != nil || p.log.EndOffset() != 10 {
+		t.Errorf("the log ends at %d: %v", p.log.EndOffset(), err)
 	}
 }
