@@ -130,8 +130,29 @@ func (p *producer) keptEnds(of marks) (map[int32]records.EpochEnd, error) {
 		_, known := kept[partition]
 		return known
 	}))
+	if err != nil {
+		return nil, err
+	}
 	maps.Copy(kept, logs)
-	return kept, err
+	return kept, p.checkLeaders(of, logs)
+}
+
+// checkLeaders returns a retriable error if a leader has not reached the epoch of a mark: it was replaced, and does not
+// know what its successor has. Only in a recreated topic do the epochs start again.
+func (p *producer) checkLeaders(of marks, logs map[int32]records.EpochEnd) error {
+	for _, partition := range slices.Sorted(maps.Keys(logs)) {
+		if logs[partition].Epoch >= of[partition].epoch {
+			continue
+		}
+		topics, err := records.FindTopics(p.client.Ctx, p.client.Admin, []string{p.topic})
+		if err != nil || topics[p.topic].ID != p.topicID {
+			return err
+		}
+		return fmt.Errorf("the leader of partition %d is in epoch %d, but the import has reached epoch %d; repeat the "+
+			"command when the current leader is reachable: %w", partition, logs[partition].Epoch, of[partition].epoch,
+			kerr.UnknownLeaderEpoch)
+	}
+	return nil
 }
 
 // lost describes the first partition that lacks the last record of its mark. It is empty if there is none.

@@ -12,9 +12,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -223,5 +225,34 @@ func TestMarksKeepTheirFormatAndFitTheMetadata(t *testing.T) {
 	delete(offsets, 7)
 	if _, incomplete := parseMarks(offsets); !incomplete {
 		t.Error("a missing page was not noticed")
+	}
+}
+
+func TestALeaderBelowTheEpochOfAMarkIsNoLossUnlessTheTopicWasRecreated(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := &site{user: &user{T: t}}
+	s.use(firntest.Start(t))
+	save(t, "a", "{}\n")
+	s.firn("topic create t", 0)
+	later := marks{0: {first: 10, end: 12, epoch: 5}}
+	s.setPosition(s.imports("t a"), "t", position{Records: 2, Marked: 2, Done: true}.metadata(later)[0])
+	s.firn("import t a --timeout 1s", 1, "compare the position with the log")
+	s.has("t", "%v", "{}\n")
+
+	topics, err := s.admin.ListTopics(t.Context(), "t")
+	s.must(err)
+	p := &producer{
+		client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t", topicID: topics["t"].ID,
+		marks: later, sent: []mark{later[0]},
+	}
+	if _, err := p.findLoss(1); !kerr.IsRetriable(err) {
+		t.Errorf("the comparison is not repeated: %v", err)
+	}
+	if next, err := p.nextMarks(); !kerr.IsRetriable(err) {
+		t.Errorf("a leader that lacks the records gives the marks %v: %v", next, err)
+	}
+	p.topicID[0]++
+	if found, err := p.findLoss(1); err != nil || !found.whole {
+		t.Errorf("in a recreated topic the loss is %+v: %v", found, err)
 	}
 }

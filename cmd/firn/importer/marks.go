@@ -92,6 +92,10 @@ func (p *producer) nextMarks() (marks, error) {
 	}
 	newest := map[int32]int32{}
 	for partition, log := range logs {
+		if log.Offset < next[partition].end { // the epoch of a replaced leader would make the mark look lost
+			return nil, fmt.Errorf("the leader of partition %d lacks the acknowledged record at offset %d; run the "+
+				"command again: %w", partition, next[partition].end-1, kerr.OffsetNotAvailable)
+		}
 		if log.Epoch >= 0 {
 			newest[partition] = log.Epoch
 		}
@@ -111,6 +115,11 @@ func (p *producer) nextMarks() (marks, error) {
 // logEnds returns the leader epoch and the end offset of some partitions.
 func (p *producer) logEnds(partitions []int32) (map[int32]records.EpochEnd, error) {
 	const latest = -1
+	return p.listOffsets(partitions, latest)
+}
+
+// listOffsets returns the first offset at or after a timestamp in some partitions, or -1 where there is none.
+func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]records.EpochEnd, error) {
 	ends := map[int32]records.EpochEnd{}
 	if len(partitions) == 0 {
 		return ends, nil
@@ -119,7 +128,7 @@ func (p *producer) logEnds(partitions []int32) (map[int32]records.EpochEnd, erro
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic}}
 	for _, partition := range partitions {
 		asked := kmsg.NewListOffsetsRequestTopicPartition()
-		asked.Partition, asked.Timestamp = partition, latest
+		asked.Partition, asked.Timestamp = partition, timestamp
 		request.Topics[0].Partitions = append(request.Topics[0].Partitions, asked)
 	}
 	response, err := request.RequestWith(p.client.Ctx, p.client)

@@ -38,6 +38,7 @@ const (
 type producer struct {
 	client    *cli.Session
 	topic     string
+	topicID   kadm.TopicID
 	name      string // the transactional id
 	group     string // empty: the position is not kept
 	id        int64
@@ -57,7 +58,7 @@ type producer struct {
 
 // connect ends what an earlier run has left open, and then reads its position.
 func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*producer, error) {
-	p := &producer{topic: j.topic.name, name: namePrefix + fingerprint, timeout: j.sending.Timeout}
+	p := &producer{topic: j.topic.name, topicID: j.topic.id, name: namePrefix + fingerprint, timeout: j.sending.Timeout}
 	if in.stream == nil {
 		p.group = p.name
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -26,6 +27,8 @@ type job struct {
 	samples       rowfile.Samples
 	noted         map[string]bool
 	resumed       map[string]bool // the names under which this run has connected
+
+	restores map[int32]records.EpochStart // of the topic, by partition; nil until a file needs them
 }
 
 // imported is what the command has done.
@@ -48,7 +51,8 @@ type importedFile struct {
 	Rejected     int64  `json:"rejected"`
 	RejectedFile string `json:"rejected_file,omitempty"`
 	Done         bool   `json:"done"`
-	// Notes are the reader's decisions, and Doubts count the values that these affect. Both are of this run only.
+	// Notes are warnings and the reader's decisions, and Doubts count the values that these affect. Both are of this
+	// run only.
 	Notes  []string        `json:"notes"`
 	Doubts []rowfile.Doubt `json:"doubts"`
 }
@@ -114,6 +118,10 @@ func (j *job) send(ctx context.Context, in *input) error {
 		return err
 	}
 	defer producer.close()
+	warning, err := j.staleWarning(in, producer)
+	if err != nil {
+		return err
+	}
 	if err := j.checkPosition(in, producer); err != nil {
 		return err
 	}
@@ -121,6 +129,10 @@ func (j *job) send(ctx context.Context, in *input) error {
 	s := &sender{job: j, in: in, producer: producer, at: start, rejects: newRejects(in, j.rejected, name)}
 	defer s.rejects.close()
 	defer s.report(start)
+	if warning != "" {
+		j.note(in.name + ": " + warning)
+		s.notes = append(s.notes, warning)
+	}
 	switch {
 	case start.Done:
 		j.note(in.name + ": this content is already imported; --id NAME imports it again")

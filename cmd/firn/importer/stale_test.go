@@ -3,15 +3,19 @@ package importer
 import (
 	"context"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // Full segments are uploaded at once, and a position reaches the bucket only with the next periodic checkpoint.
-func TestAnImportDoesNotRepeatRowsWhosePositionARestoreHasLost(t *testing.T) {
+func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := &site{user: &user{T: t}, settings: []string{"firn.object.store=file://" + t.TempDir()}}
 	s.use(firntest.Start(t, s.settings...))
@@ -19,6 +23,10 @@ func TestAnImportDoesNotRepeatRowsWhosePositionARestoreHasLost(t *testing.T) {
 	s.firn("topic create t -c remote.storage.enable=true -c segment.ms=60000", 0)
 	s.imports("t a")
 	s.upload("t", 1)
+	save(t, "dated", `{"at":"2013-01-01T00:00:00Z"}`+"\n")
+	s.firn("topic create dated -c remote.storage.enable=true -c segment.ms=60000 -c retention.ms=-1", 0)
+	s.imports("dated dated --time at")
+	s.upload("dated", 1)
 
 	cfg, err := firn.LoadConfig(firn.Sources{DataDir: t.TempDir(), Set: append(s.settings,
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.log.dirs.reserve.bytes=0",
@@ -32,8 +40,22 @@ func TestAnImportDoesNotRepeatRowsWhosePositionARestoreHasLost(t *testing.T) {
 	t.Cleanup(func() { node.Stop(context.Background()) })
 	s.use(node)
 
-	said := s.firn("import t a", 0)
-	if rows := strings.Count(s.firn("consume t -o :end", 0), `{"n":1}`); rows != 1 {
-		t.Errorf("the topic has the row %d times, and the import said: %s", rows, said)
+	const warning = "rows may be duplicated"
+	s.firn("import t a", 0, "a: "+warning, "import into a new topic")
+	if said := s.firn("import dated dated --time at -f json", 0); !strings.Contains(said, warning) {
+		t.Errorf("no warning for rows with their own timestamps: %s", said)
+	}
+	save(t, "new", `{"n":2}`+"\n")
+	s.must(os.Chtimes("new", time.Time{}, time.Now().Add(2*clockSkew)))
+	if said := s.firn("import t a new -f json", 0); strings.Contains(said, warning) {
+		t.Errorf("a warning for a finished or a new file: %s", said)
+	}
+
+	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t"}
+	for m, want := range map[mark]bool{{end: 1}: true, {end: 9}: false, {end: 1, epoch: 1000}: false} {
+		p.marks = marks{0: m}
+		if got, err := p.hasUncounted(map[int32]records.EpochStart{0: {Epoch: 1000, Offset: 10}}, time.Time{}); got != want || err != nil {
+			t.Errorf("uncounted records after the mark %+v: %v, %v", m, got, err)
+		}
 	}
 }

@@ -38,6 +38,8 @@ type target struct {
 	appendTime bool // it replaces the times of records
 
 	retentionMs, retentionBytes, beforeMaxMs, afterMaxMs int64
+
+	restoredEpochs map[int32]int32 // by partition
 }
 
 // prepareTopic finds or creates the topic, and refuses it if the first rows show that it does not fit.
@@ -93,6 +95,7 @@ func (j *job) describeTopic(client *cli.Session) error {
 		return err
 	}
 	t.id, t.partitions = details[t.name].ID, limit.Partitions
+	t.restoredEpochs = restoredEpochs(details[t.name].Partitions)
 	t.batchBytes = min(cmp.Or(int32(j.sending.BatchBytes), limit.MaxBytes), limit.MaxBytes, bufferBytes)
 
 	described, err := client.Admin.DescribeTopicConfigs(client.Ctx, t.name)

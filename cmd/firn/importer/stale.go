@@ -1,0 +1,102 @@
+package importer
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+// clockSkew is how far the brokers' clocks may be behind that of a file.
+const clockSkew = time.Minute
+
+// restoredEpochs returns the leader epochs that are high enough to follow a restore or a quorum recovery.
+func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
+	epochs := map[int32]int32{}
+	for partition, detail := range partitions {
+		if detail.Leader >= 0 && detail.LeaderEpoch >= records.RestoreEpochs {
+			epochs[partition] = detail.LeaderEpoch
+		}
+	}
+	return epochs
+}
+
+// staleWarning is empty unless a restore may have kept rows of a file that its position does not count. A position is
+// as old as the last checkpoint, and records are as new as the last upload. Nothing in the log names the file of a
+// record, so this is only a suspicion.
+func (j *job) staleWarning(in *input, p *producer) (string, error) {
+	if in.stream != nil || p.committed.Done || len(j.topic.restoredEpochs) == 0 {
+		return "", nil
+	}
+	var modified time.Time
+	for _, name := range in.files {
+		info, err := os.Stat(name)
+		if err != nil {
+			return "", err
+		}
+		if info.ModTime().After(modified) {
+			modified = info.ModTime()
+		}
+	}
+	var suspected bool
+	err := p.ask("look for records from before a restore", func() (err error) {
+		if j.restores == nil {
+			if j.restores, err = p.lastRestores(j.topic.restoredEpochs); err != nil {
+				return err
+			}
+		}
+		suspected, err = p.hasUncounted(j.restores, modified.Add(-clockSkew))
+		return err
+	})
+	if err != nil || !suspected {
+		return "", err
+	}
+	return fmt.Sprintf("rows may be duplicated: topic %s was restored after this file was written, and a restore can "+
+		"keep rows but lose their position. If an import of this file ran after the checkpoint time in the restore's "+
+		"report, remove the duplicates downstream or import into a new topic", j.topic.name), nil
+}
+
+// lastRestores returns the first epoch after the last restore, in the partitions that have records from before it.
+func (p *producer) lastRestores(newest map[int32]int32) (map[int32]records.EpochStart, error) {
+	jumps := func(_ int32, traced []records.EpochStart) bool {
+		return len(traced) > 1 && traced[1].Epoch-traced[0].Epoch >= records.RestoreEpochs
+	}
+	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, jumps)
+	if err != nil {
+		return nil, err
+	}
+	restores := map[int32]records.EpochStart{}
+	for partition, epochs := range traced {
+		if jumps(partition, epochs) {
+			restores[partition] = epochs[1]
+		}
+	}
+	return restores, nil
+}
+
+// hasUncounted reports whether a restore has kept records after the position, and anything written since a time. A
+// commit marker has the broker's time, whatever the timestamps of the rows are.
+func (p *producer) hasUncounted(restores map[int32]records.EpochStart, since time.Time) (bool, error) {
+	beyond := maps.Clone(restores)
+	for partition, restore := range restores {
+		switch m, marked := p.marks[partition]; {
+		case !marked:
+		case m.epoch >= restore.Epoch: // the position was committed after the restore
+			return false, nil
+		case restore.Offset <= m.end+1: // only the marker follows
+			delete(beyond, partition)
+		}
+	}
+	written, err := p.listOffsets(slices.Collect(maps.Keys(beyond)), max(since.UnixMilli(), 0))
+	for partition, first := range written {
+		if first.Offset >= 0 && first.Offset < beyond[partition].Offset {
+			return true, nil
+		}
+	}
+	return false, err
+}
