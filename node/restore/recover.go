@@ -284,13 +284,16 @@ type recovery struct {
 func (c *recovery) readBucket(
 	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,
 ) error {
-	var missed command.BucketRecord
+	var missed, recorded command.BucketRecord
 	bucket, err := node.OpenBucket(ctx, parts, cfg, deps)
 	if err == nil {
 		missed, err = owner.Inherit(ctx, bucket, c.left)
 	}
 	if err == nil {
-		c.found, err = plan.Continue(ctx, bucket, c.left, c.lost)
+		recorded, err = c.left.BucketRecord()
+	}
+	if err == nil {
+		c.found, err = plan.Continue(ctx, bucket, c.left, c.left.End().Term, recorded.Checkpoints, c.lost)
 	}
 	switch {
 	case err == nil:

@@ -11,11 +11,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
+const termBits = 32
+
+// Term returns the term of the controller that made a checkpoint id, or that of the checkpoint before if it is higher.
+func Term(id kafka.UUID) uint64 { return binary.BigEndian.Uint64(id[:]) >> termBits }
+
 // nextID makes the id of a checkpoint. It begins with a number that is above the last one's, so that ids sort as
 // checkpoints of the same index were written. The number is also above all that controllers of earlier terms can make:
 // one of theirs may reach the bucket when its successor has written already.
 func nextID(last kafka.UUID, term uint64, random kafka.UUID) kafka.UUID {
-	const termBits = 32
 	binary.BigEndian.PutUint64(random[:], max(binary.BigEndian.Uint64(last[:])+1, term<<termBits))
 	return random
 }

@@ -40,12 +40,16 @@ func Unchanged(survivor *image.Image) *Continued {
 }
 
 // Continue takes the newest checkpoint or the survivor's metadata, whichever is newer, and adds the later uploads.
-func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.Source, lost []kafka.BrokerID) (
-	*Continued, error,
-) {
+// term is that of the last entry in the survivor's log, and recorded are the checkpoints that its metadata lists.
+func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.Source, term uint64,
+	recorded []command.CheckpointID, lost []kafka.BrokerID,
+) (*Continued, error) {
+	for _, id := range recorded { // an adoption or an interrupted recovery records checkpoints of later terms
+		term = max(term, checkpoint.Term(id.ID))
+	}
 	img := survivor.Image()
 	c := Unchanged(img)
-	read, err := c.readCheckpoint(ctx, bucket, img)
+	read, err := c.readCheckpoint(ctx, bucket, img, term)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +80,7 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.
 }
 
 // readCheckpoint returns the newest checkpoint that can be read, or an empty one.
-func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image) (
+func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image, term uint64) (
 	*checkpoint.Checkpoint, error,
 ) {
 	read, err := checkpoint.Read(ctx, bucket, survivor.ClusterID)
@@ -85,14 +89,16 @@ func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucke
 	} else if err != nil {
 		return nil, err
 	}
-	c.Newer = read.Root.Index > survivor.Index
+	// A later term has every committed entry, so the survivor's entries beyond its index were never committed.
+	newer := func(id command.CheckpointID) bool { return id.Index > survivor.Index || checkpoint.Term(id.ID) > term }
+	c.Newer = newer(command.CheckpointID{Index: read.Root.Index, ID: read.Root.ID})
 	if c.Outdated = c.Newer; len(read.Damaged) == 0 {
 		return read, nil
 	}
 	ids, err := checkpoint.ListIDs(ctx, bucket, survivor.ClusterID)
 	if len(ids) > 0 {
 		c.Damaged, c.skipped = read.Damaged, true
-		c.Outdated = slices.ContainsFunc(ids, func(id command.CheckpointID) bool { return id.Index > survivor.Index })
+		c.Outdated = slices.ContainsFunc(ids, newer)
 	}
 	return read, err
 }

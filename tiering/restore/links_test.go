@@ -38,7 +38,7 @@ func TestARecoveryFindsTheProducerIDRangeOfANewerCheckpoint(t *testing.T) {
 	c.image = c.image.With(func(next *image.Image) { next.Index, next.NextProducerID = older.Index+10, 7<<32 })
 	c.checkpoint()
 	c.image = older
-	found, err := restore.Continue(t.Context(), c.bucket, withoutDeletions{c}, nil)
+	found, err := restore.Continue(t.Context(), c.bucket, withoutDeletions{c}, 1, nil, nil)
 	if must(t, err); found.NextProducerID != 7<<32 {
 		t.Errorf("the next producer id is %d", found.NextProducerID)
 	}
