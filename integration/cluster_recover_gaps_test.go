@@ -86,3 +86,39 @@ func TestARecoveryReportsACorruptNewerCheckpoint(t *testing.T) {
 		}
 	})
 }
+
+// Tiering is enabled while the partition has no leader. Its log starts at 10, and the survivor lacks [40, 100).
+func TestARecoveryLeavesAGapInASurvivingLogWithoutTierState(t *testing.T) {
+	withOneVoter(t, func(c *cluster) {
+		c.begin(5)
+		c.createOn([]int{5, 4}, "t", map[string]string{"remote.storage.enable": "false", "min.insync.replicas": "1"})
+		sent := c.batches("t", 0, 0, 40)
+		must(c.t, c.deleteBelow(10))
+		c.sleep(10 * time.Second)
+		c.crash(loseNothing, 4)
+		c.sleep(time.Minute)
+		c.batches("t", 0, 40, 60)
+		c.crash(loseNothing, 5)
+		c.sleep(time.Minute)
+		c.configure(1, "t", "remote.storage.enable=true", "remote.log.copy.disable=true", "local.retention.ms=-2")
+		if topic, _ := c.inspect(1).Image().Topic("t"); topic.Partitions[0].Tier != nil {
+			c.t.Fatalf("the partition has the tier state %+v", topic.Partitions[0].Tier)
+		}
+		report := c.loseTheVoter(5)
+		if len(report.Gaps) != 1 || report.Gaps[0].Ceiling < 1<<30 {
+			c.t.Fatalf("the gaps are %+v, want one with the largest margin", report.Gaps)
+		}
+		c.restart(4)
+		added := c.batches("t", 0, 100, 20)
+		expectEqual(c.t, "first new offset", added[0].Offset, report.Gaps[0].Ceiling)
+		want := slices.Concat(sent[10:], added)
+		expectSame(c.t, c.everything("t", 0), want)
+
+		c.configure(4, "t", "remote.log.copy.disable=false")
+		c.sleep(time.Minute)
+		if tier := c.tierOfT(); tier.Start != 10 || tier.End != added[19].Offset+1 || tier.Ceiling != 0 {
+			c.t.Errorf("after the uploads the tier state is %+v", tier)
+		}
+		expectSame(c.t, c.everything("t", 0), want)
+	})
+}

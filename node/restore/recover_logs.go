@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
 // logState is what a recovery knows of the surviving replicas of a partition.
@@ -98,14 +99,17 @@ func (c *recovery) hasCeilings() bool {
 
 // setCeilings keeps new records from the offsets of lost ones, in every tiered partition that may have lost some.
 func (c *recovery) setCeilings() error {
-	committed := c.highestCommitted()
+	committed, protected := c.highestCommitted(), map[kafka.TopicIDPartition]bool{}
 	for i := range c.found.Topics {
 		topic := &c.found.Topics[i]
 		for j := 0; j < len(topic.Partitions) && c.hasCeilings(); j++ {
 			p, state := &topic.Partitions[j], c.logs[topic.ID][j]
 			tp, ceiling := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}, p.PendingCeiling
-			// Only its leader knows where a surviving log starts, so that one must open the tier state.
-			if state != logComplete && settings.IsTiered(topic.Configs) && (p.Tiered || state == logGone) {
+			if state != logComplete && settings.IsTiered(topic.Configs) {
+				// A log whose tiering has only just been enabled may have any length, even beyond the largest margin.
+				if protected[tp] = p.Tiered || p.Watermark.Known || state == logGone; !protected[tp] {
+					p.Watermark.Margin = checkpoint.MaxMargin
+				}
 				ceiling = p.NextCeiling(committed[tp])
 				gap := OffsetGap{Topic: topic.Name, Partition: tp.Partition, Ceiling: ceiling}
 				c.report.Gaps = append(c.report.Gaps, gap)
@@ -115,20 +119,16 @@ func (c *recovery) setCeilings() error {
 			}
 		}
 	}
-	c.warnOfUnproven()
+	c.warnOfUnproven(protected)
 	return nil
 }
 
-// warnOfUnproven names the topics that may have lost records, and that no list of the report has for that reason.
-func (c *recovery) warnOfUnproven() {
-	gaps := map[kafka.TopicPartition]bool{}
-	for _, gap := range c.report.Gaps {
-		gaps[kafka.TopicPartition{Topic: gap.Topic, Partition: gap.Partition}] = true
-	}
+// warnOfUnproven names the topics that may have lost records, and whose offsets no ceiling is sure to protect.
+func (c *recovery) warnOfUnproven(protected map[kafka.TopicIDPartition]bool) {
 	var names []string
 	for topic := range c.image().Headings() {
 		for i, state := range c.logs[topic.ID] {
-			if state == logUnproven && !gaps[kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}] &&
+			if state == logUnproven && !protected[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] &&
 				!kafka.IsInternalTopic(topic.Name) && !c.found.Linked(topic.ID) {
 				names = append(names, topic.Name)
 				break
