@@ -13,10 +13,14 @@ import (
 // sameCommands checks that all nodes apply the same command with the same outcome at each index of the Raft log, also
 // when they apply it again after a crash. metadataAgrees covers what they get from snapshots.
 //
-// It needs no exceptions: a quorum recovery continues at a much higher index, and a restored node is not traced.
+// Each attempt of a restore starts another log.
 func sameCommands(a *actor) {
 	log := appliedLog{}
+	a.onSetback = append(a.onSetback, func(setback) { clear(log) })
 	a.trace.onApplied = append(a.trace.onApplied, func(n *node, applied metastore.AppliedCommand) {
+		if a.faults.restoring.Load() {
+			return
+		}
 		if err := log.add(application{n.id, applied}); err != nil {
 			go a.failf("%v", err) // it needs the lock of the trace
 		}

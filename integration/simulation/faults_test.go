@@ -61,6 +61,8 @@ func faults() []part {
 		{name: "new-broker", chance: 0.1, strike: newBroker},
 		{name: "voter-change", chance: 0.12, strike: voterChange},
 		{name: "quorum-recovery", chance: 0.06, strike: quorumRecovery},
+		{name: "outdated-survivor", chance: 0.45, needs: []string{"disasters", "tiered-storage"}, strike: outdatedSurvivor},
+		{name: "restore", chance: 0.8, needs: []string{"disasters", "tiered-storage"}, strike: restoreFault},
 		{name: "bulk-reads", chance: 0.25, begin: bulkReads},
 		{name: "pack-objects", chance: 0.6, needs: []string{"packing"}, begin: packObjects},
 	}

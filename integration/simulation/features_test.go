@@ -4,6 +4,7 @@ package simulation
 func features() []part {
 	return []part{
 		{name: "default-timers", chance: 0.1, excludes: needShortTimers(), begin: defaultTimers},
+		{name: "disasters", chance: 0.3, excludes: notWithDisasters(), begin: func(*actor) {}}, // see its faults
 		{name: "cluster", chance: 1, begin: cluster},
 		{name: "model", chance: 1, begin: followCluster},
 		{name: "topics", chance: 1, begin: drawTopics},

@@ -23,7 +23,9 @@ type model struct {
 
 	mu            sync.Mutex // guards the fields below, and all histories, writes and transactions
 	newest        *image.Image
+	applied       []appliedImage // since the start or the last disaster
 	observed      map[*node]*observedNode
+	topics        []*topic // all that workloads have had, whether published or not
 	histories     []*history
 	historyByID   map[kafka.TopicIDPartition]*history
 	ahead, behind time.Duration // the largest errors of any clock so far
@@ -129,7 +131,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 	if img.Index <= m.newest.Index {
 		return
 	}
-	m.newest = img
+	m.newest, m.applied = img, append(m.applied, appliedImage{img, time.Now()})
 	m.followErasures(img)
 	for topic := range img.Topics() {
 		for number, spec := range topic.Partitions {

@@ -36,7 +36,13 @@ func quorumRecovery(e *episode) {
 	left := slices.DeleteFunc(e.nodes(), func(n *node) bool { return slices.Contains(lost, n) })
 	e.crash(machine.LoseNothing, left...)
 	e.observer.forget()
-	e.recoverOn(survivor, options)
+	report := e.recoverOn(survivor, options)
+	for _, moved := range report.Moved {
+		e.allowUnclean(moved.Topic, moved.Partition, time.Minute)
+	}
+	for _, behind := range report.Behind {
+		e.allowUnclean(behind.Topic, behind.Partition, time.Minute)
+	}
 	e.noteLeftovers()
 	e.allowGaps()
 	e.reach("the quorum was recovered", 1)
@@ -48,6 +54,11 @@ func quorumRecovery(e *episode) {
 		n.start()
 	}
 	e.awaitReturn(e.nodes()...)
+	e.awaitAllVoters(survivor)
+	e.repair(survivor, func(placement) bool { return true })
+}
+
+func (e *episode) awaitAllVoters(survivor *node) {
 	e.persistDespite(survivor, "all voters vote again", func() error {
 		votes, err := e.votes()
 		if err == nil && len(votes) != len(e.voters()) {
@@ -55,7 +66,6 @@ func quorumRecovery(e *episode) {
 		}
 		return err
 	})
-	e.repair(survivor, func(placement) bool { return true })
 }
 
 // claimCalmCluster waits until no fault has been in force for a while, and then claims all nodes and disks.
@@ -73,22 +83,17 @@ func (e *episode) claimCalmCluster() bool {
 	}) == nil
 }
 
-func (e *episode) recoverOn(n *node, options firn.RecoverOptions) {
+func (e *episode) recoverOn(n *node, options firn.RecoverOptions) *firn.RecoverReport {
 	config, err := n.config()
 	e.must("load the configuration of "+n.host(), err)
 	p := &process{owner: n, bucket: objectstore.NewFaulty(e.bucket, nil)}
 	report, err := firn.Recover(e.ended, config, p.dependencies(nil), options)
 	e.must("recover the quorum on "+n.host(), err)
-	for _, moved := range report.Moved {
-		e.allowUnclean(moved.Topic, moved.Partition, time.Minute)
-	}
-	for _, behind := range report.Behind {
-		e.allowUnclean(behind.Topic, behind.Partition, time.Minute)
-	}
 	for _, t := range e.sharedTopics() {
 		if strings.Contains(strings.Join(report.Warnings, " "), "disabled for topic "+t.name+".") {
 			e.alterations.begin(t.name, []string{"remote.storage.enable=true"})
 		}
 	}
 	e.tracef("recovered on %v: %d partitions moved, %d behind", n, len(report.Moved), len(report.Behind))
+	return report
 }

@@ -54,6 +54,7 @@ type simulation struct {
 	equip     []func(*node, *firn.Dependencies) // called before each start of a node
 	onStart   []func(*node, *firn.Node)         // called after each successful start, before the node counts as serving
 	onLog     []func(*node, slog.Record)        // called for each line that a node logs
+	onSetback []func(setback)                   // called after a disaster, while no node runs
 
 	defaultTimers bool // set ignores timers; the first part decides this
 

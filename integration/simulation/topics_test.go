@@ -41,6 +41,7 @@ func (s *simulation) withPartitions(t topic, count int) *topic {
 		id := kafka.TopicIDPartition{ID: kafka.TopicID(t.id), Partition: number}
 		t.partitions = append(t.partitions, &partition{&t, number, s.model.historyOf(t.name, id)})
 	}
+	s.model.topics = append(s.model.topics, &t)
 	return &t
 }
 

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,7 +15,10 @@ import (
 // without a response may act at any later time. At the end every broker knows what was acknowledged.
 func accessRules(a *actor) {
 	a.set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	known := testbed.Grants{}
+	known, changed := testbed.Grants{}, map[testbed.Grant]time.Time{}
+	a.onSetback = append(a.onSetback, func(to setback) {
+		maps.DeleteFunc(known, func(g testbed.Grant, _ bool) bool { return !changed[g].Before(to.since) })
+	})
 	a.work(func(a *actor) {
 		client := a.client(kgo.RequestRetries(0))
 		defer client.Close()
@@ -27,6 +31,7 @@ func accessRules(a *actor) {
 				given = slices.Delete(given, at, at+1)
 			}
 			err := known.Change(client.Broker(oneOf(a.random, a.brokers()...).id), g)
+			changed[g] = time.Now()
 			if a.tracef("changed the %s of %s: %v", g.Kind, g.User, err); err == nil && known[g] {
 				given = append(given, g)
 			}

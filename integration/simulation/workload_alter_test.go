@@ -73,6 +73,17 @@ func (l *alterations) begin(topic string, settings []string) (end func(error)) {
 	}
 }
 
+// mayBeLost treats the requests that were acknowledged since a time like those without a response.
+func (l *alterations) mayBeLost(since time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, one := range l.all {
+		if !one.acknowledged.Before(since) {
+			one.acknowledged = time.Time{}
+		}
+	}
+}
+
 // possible returns the values that a setting may have, or nil if no change of it was acknowledged.
 func (l *alterations) possible(topic, key string) (values []string) {
 	l.mu.Lock()

@@ -2,12 +2,14 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -29,6 +31,17 @@ func (e *erasure) names(stored *image.Erasure, id kafka.TopicIDPartition, offset
 	return stored != nil && id.ID == e.topic && int(id.Partition) < len(stored.Partitions) &&
 		offset < stored.Partitions[id.Partition].End &&
 		(e.lines[key] || stored.ByOffset && e.lines[fmt.Sprint(id.Partition, ":", offset)])
+}
+
+// setBack takes an erasure back to the state that a checkpoint has. It needs the model's mutex.
+func (e *erasure) setBack(saved *checkpoint.Checkpoint) {
+	if e.stored == nil {
+		return
+	}
+	at := slices.IndexFunc(saved.Erasures, func(stored *image.Erasure) bool { return stored.Digest == e.digest })
+	if e.stored = nil; at >= 0 {
+		e.stored = saved.Erasures[at]
+	}
 }
 
 // followErasures needs mu.

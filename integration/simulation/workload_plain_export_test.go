@@ -15,6 +15,7 @@ const plainExportContinued = "a plain export added rows to those of an earlier r
 // plainExport continues an export to Parquet files run after run. Some runs are killed, or their requests fail.
 func plainExport(a *actor) {
 	l := &lake{plain: true, bucket: objectstore.NewMemory(), layout: export.Layout{Compression: "none"}}
+	a.onSetback = append(a.onSetback, l.setBack)
 	a.on(preparing, func(a *actor) {
 		topics := a.sharedTopics() // the last one is the most likely to lose records
 		l.topic = oneOf(a.random, oneOf(a.random, topics...), topics[len(topics)-1])

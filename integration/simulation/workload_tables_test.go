@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,7 @@ func tables(a *actor) {
 	if a.random.IntN(3) == 0 {
 		l.layout.Mode, l.layout.Deletes = export.ModeUpsert, oneOf(a.random, export.DeletesPosition, export.DeletesRewrite)
 	}
+	a.onSetback = append(a.onSetback, l.setBack)
 	a.on(preparing, func(a *actor) { l.topic = oneOf(a.random, a.sharedTopics()...) })
 	for range 2 {
 		a.work(func(a *actor) {
@@ -63,6 +65,16 @@ func tables(a *actor) {
 		})
 	}
 	a.on(checking, l.check)
+}
+
+// setBack starts a new table if the topic has a new id. An export rejects that topic for the old one.
+func (l *lake) setBack(to setback) {
+	if slices.Contains(to.recreated, l.topic.name) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.bucket, l.gaps = objectstore.NewMemory(), nil
+		clear(l.erased)
+	}
 }
 
 func (l *lake) catalog(bucket objectstore.Bucket) iceberg.Catalog {

@@ -37,25 +37,39 @@ func (a *actor) idle(limit time.Duration) {
 	time.Sleep(upTo(a.random, limit))
 }
 
+// writeInOrder starts a new producer if a restore gives its topic a new id.
 func writeInOrder(a *actor, p *partition) {
+	for life := 0; !a.over(); life++ {
+		writeUntilRecreated(a, p, fmt.Sprint(a.path, ".", life))
+	}
+}
+
+func writeUntilRecreated(a *actor, p *partition, producer string) {
+	id := p.topic.id
+	recreated := func() bool { return p.topic.id != id }
 	client := a.producer()
 	defer client.Close()
 	for !a.over() && identify(client) != nil {
 		time.Sleep(a.session)
 	}
 	const backlog = 200 // records
-	for sequence := 0; !a.over(); a.idle(800 * time.Millisecond) {
+	for sequence := 0; !a.over() && !recreated(); a.idle(800 * time.Millisecond) {
 		for range 1 + a.random.IntN(8) {
 			if client.BufferedProduceRecords() > backlog {
 				break
 			}
 			sequence++
-			record, _ := p.newRecord(a, origin{once: true, producer: a.path, sequence: sequence})
+			record, _ := p.newRecord(a, origin{once: true, producer: producer, sequence: sequence})
 			client.Produce(context.Background(), record, func(record *kgo.Record, err error) {
+				if err != nil && recreated() {
+					return
+				}
 				a.must(fmt.Sprint("produce to ", p), err)
 				p.note(a, record, "acknowledged")
 			})
 		}
 	}
-	a.must("flush", client.Flush(context.Background()))
+	if !recreated() {
+		a.must("flush", client.Flush(context.Background()))
+	}
 }

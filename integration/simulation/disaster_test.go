@@ -1,0 +1,201 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// A disaster takes the cluster back to what the bucket and an outdated survivor have. The workloads continue on the
+// result. fault_restore_test.go and fault_outdated_survivor_test.go have the two kinds.
+
+// notWithDisasters are the parts that cannot continue after one. The copies of a cluster expect that it owns the bucket
+// for the whole run, and the operator of a link does not repeat lost steps.
+func notWithDisasters() []string { return []string{"wrong-store", "old-snapshot", "clones", "link"} }
+
+// setback tells the parts how far the metadata has gone back.
+type setback struct {
+	since     time.Time // changes that were acknowledged from this time on may be lost
+	saved     *checkpoint.Checkpoint
+	recreated []string // topics that have come back with a new id
+}
+
+// appliedImage is the metadata, and when the first node had it.
+type appliedImage struct {
+	*image.Image
+	at time.Time
+}
+
+// victimWithBothRoles claims the whole cluster, and returns a node that can continue alone, or nil.
+func (e *episode) victimWithBothRoles() *node {
+	able := slices.DeleteFunc(e.voters(), func(n *node) bool { return !n.broker })
+	if len(able) == 0 || holdsWithin(60*e.session, func() error {
+		if !e.maintain() {
+			return errors.New("other work needs all nodes")
+		}
+		return nil
+	}) != nil || !e.claimCalmCluster() {
+		return nil
+	}
+	return oneOf(e.random, able...)
+}
+
+// awaitUsableCheckpoint returns the newest checkpoint once it has what the workloads cannot create again. It returns
+// nil if that takes too long.
+func (e *episode) awaitUsableCheckpoint() (saved *checkpoint.Checkpoint) {
+	if holdsWithin(20*e.session, func() (err error) {
+		if saved, err = checkpoint.Read(e.ended, e.bucket, e.newestImage().ClusterID); err != nil {
+			return err
+		}
+		for _, t := range e.allTopics() {
+			if found, _ := saved.Image().HeadingByID(kafka.TopicID(t.id)); int(found.PartitionCount) < len(t.partitions) {
+				return errors.New("it lacks partitions of " + t.name)
+			}
+		}
+		if _, found := saved.Image().Heading(importedTopic); !found && e.has("import") {
+			return errors.New("it lacks " + importedTopic)
+		}
+		if e.has("share-group") && !slices.ContainsFunc(saved.Groups, func(g checkpoint.Group) bool {
+			return g.Name == shareGroupName && len(g.Configs) > 0
+		}) {
+			return errors.New("it lacks the settings of the share group")
+		}
+		return nil
+	}) != nil {
+		return nil
+	}
+	return saved
+}
+
+// imagesFrom returns the metadata as of an index and all later versions, and the time of the first later one.
+func (m *model) imagesFrom(index uint64) (images []*image.Image, since time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	since = time.Now()
+	for _, applied := range slices.Backward(m.applied) {
+		if images = append(images, applied.Image); applied.Index <= index {
+			break
+		}
+		since = applied.at
+	}
+	return images, since
+}
+
+// startOver makes the model follow metadata that does not continue the one it knows. It needs mu.
+func (m *model) startOver() {
+	m.newest, m.applied = image.Empty(), nil
+	clear(m.observed)
+	for _, h := range m.histories {
+		h.spec, h.alwaysInSync = &image.Partition{Leader: kafka.NoBroker}, nil
+		h.unflushed, h.uncleanUntil = unflushedCommits{}, time.Time{}
+		clear(h.damaged)
+		clear(h.flushed)
+	}
+}
+
+// setBack tells all parts of a disaster. Call it while no node runs.
+func (e *episode) setBack(to setback) {
+	e.faults.replicasMoved.Store(true)
+	e.observer.forget()
+	e.noteLeftovers()
+	e.alterations.mayBeLost(to.since)
+	e.model.mu.Lock()
+	for _, order := range e.model.erasures {
+		order.setBack(to.saved)
+	}
+	e.model.mu.Unlock()
+	for _, tell := range e.onSetback {
+		tell(to)
+	}
+}
+
+// promisesNewOffsets reports whether the guarantees promise that a partition of a checkpoint does not reuse offsets.
+func promisesNewOffsets(saved *checkpoint.Checkpoint, id kafka.TopicIDPartition) bool {
+	topic, _ := saved.Image().HeadingByID(id.ID)
+	p, found := saved.Image().PartitionByID(id)
+	return found && p.Tier != nil && settings.IsTiered(topic.Configs) && topic.Name != settings.RegistryTopic &&
+		saved.Root.FeatureLevel >= command.Level9
+}
+
+// rebind gives the ledgers of a topic to its successor, so that clients continue with that. It needs the model's mutex.
+func (s *simulation) rebind(published []*topic, from, to kafka.TopicID) {
+	for _, h := range s.model.histories {
+		if h.id.ID == from {
+			delete(s.model.historyByID, h.id)
+			h.id.ID, h.elections, h.gaps = to, nil, nil
+			s.model.historyByID[h.id] = h
+		}
+	}
+	for _, t := range slices.Concat(published, s.model.topics) {
+		if t.id == kadm.TopicID(from) {
+			t.id = kadm.TopicID(to)
+		}
+	}
+}
+
+// expectMetadataOf fails the run if the cluster lacks a topic, an ACL or a user that all of the images have, or has one
+// that none of them has.
+func (e *episode) expectMetadataOf(images []*image.Image, got *image.Image) {
+	counts := map[string]int{}
+	for _, img := range images {
+		for _, thing := range namedIn(img) {
+			counts[thing]++
+		}
+	}
+	has := namedIn(got)
+	for _, thing := range has {
+		if counts[thing] == 0 {
+			e.failf("%s is back, although it was removed before the last checkpoint", thing)
+		}
+	}
+	for _, thing := range namedIn(images[0]) {
+		if counts[thing] == len(images) && !slices.Contains(has, thing) {
+			e.failf("%s is missing, although it is older than the last checkpoint", thing)
+		}
+	}
+}
+
+func namedIn(img *image.Image) (things []string) {
+	for topic := range img.Headings() {
+		if !topic.Internal && topic.Name != settings.RegistryTopic {
+			things = append(things, "topic "+topic.Name)
+		}
+	}
+	for acl := range img.ACLs() {
+		things = append(things, "the ACL of "+acl.Principal)
+	}
+	for credential := range img.Credentials() {
+		things = append(things, "the credential of "+credential.User)
+	}
+	return things
+}
+
+// regrow starts the other nodes on empty disks, and waits until the cluster is whole again.
+func (e *episode) regrow(first *node) {
+	e.pause()
+	var starts []func()
+	for _, n := range e.peersOf(first) {
+		starts = append(starts, n.start)
+	}
+	e.healInTurn(starts)
+	e.awaitReturn(e.nodes()...)
+	e.awaitAllVoters(first)
+	e.repair(first, func(placement) bool { return true })
+	e.persistDespite(first, "all topics have their replication factor again", func() error {
+		for _, p := range e.placements() {
+			if wanted := min(p.topic.WantedReplicas(), len(e.brokers())); len(p.Replicas) < wanted && !e.has("reassignments") {
+				return fmt.Errorf("%v has the replicas %v, and wants %d", p.name, p.Replicas, wanted)
+			}
+		}
+		return e.replicated()
+	})
+}
