@@ -44,8 +44,7 @@ func (a *actor) awaitWhole() (s *sample) {
 				}
 				// Without tiered storage, a former leader may have applied retention further than its successor.
 				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
-				sameStable := r.LastStable == max(leader.LastStable, r.LogStart) ||
-					r.LastStable < leader.LastStable && a.keepsLostTransaction(p.placed, r)
+				sameStable := r.LastStable == max(leader.LastStable, r.LogStart)
 				if !sameStart || !sameStable || r.HighWatermark != leader.End || r.End != leader.End {
 					return fmt.Errorf("%v has the logs %v; the last stable offset is %d on the leader and %d on %v", p.placed,
 						p.replicas, leader.LastStable, r.LastStable, r.on)
@@ -64,16 +63,6 @@ func (a *actor) compareReplicas() {
 			a.failf("%v: %v", p.placed, err)
 		}
 	}
-}
-
-// keepsLostTransaction reports whether each transaction that is open on a follower may have lost its marker, after the
-// leader had compacted its records away.
-func (a *actor) keepsLostTransaction(p placed, r seenReplica) bool {
-	unexplained := func(open storage.ProducerInfo) bool {
-		written := a.earliestTime(open.LastTimestamp)
-		return open.TxnStartOffset >= 0 && !a.hadLoss(p.id, func(l *loss) bool { return l.follows(written) })
-	}
-	return a.hasHoles(p.id.ID) && a.mayHaveLost(p.id) && !slices.ContainsFunc(r.Producers(), unexplained)
 }
 
 // earliestTime returns when a record was written at the earliest, if any clock may have given it its timestamp.
