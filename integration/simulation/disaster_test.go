@@ -18,9 +18,8 @@ import (
 // A disaster takes the cluster back to what the bucket and an outdated survivor have. The workloads continue on the
 // result. fault_restore_test.go and fault_outdated_survivor_test.go have the two kinds.
 
-// notWithDisasters are the parts that cannot continue after one. The copies of a cluster expect that it owns the bucket
-// for the whole run, and the operator of a link does not repeat lost steps.
-func notWithDisasters() []string { return []string{"wrong-store", "old-snapshot", "clones", "link"} }
+// notWithDisasters are the parts that expect one cluster to own the bucket for the whole run.
+func notWithDisasters() []string { return []string{"wrong-store", "old-snapshot", "clones"} }
 
 // setback tells the parts how far the metadata has gone back.
 type setback struct {
@@ -59,6 +58,11 @@ func (e *episode) awaitUsableCheckpoint() (saved *checkpoint.Checkpoint) {
 		for _, t := range e.allTopics() {
 			if found, _ := saved.Image().HeadingByID(kafka.TopicID(t.id)); int(found.PartitionCount) < len(t.partitions) {
 				return errors.New("it lacks partitions of " + t.name)
+			}
+		}
+		for _, t := range e.newestImage().LinkTopics(linkName) {
+			if saved.Links.ByTopic()[t.ID] == nil {
+				return errors.New("it lacks the link of " + t.Name)
 			}
 		}
 		if _, found := saved.Image().Heading(importedTopic); !found && e.has("import") {

@@ -62,10 +62,11 @@ func clusterLink(a *actor) {
 	}
 	m := &migration{
 		model: &a.model, keep: a.has("link-keep"), lossy: a.has("link-loss") && !a.has("link-keep"),
-		standby: a.has("link-standby"), disks: machine.NewDisks(), tuned: map[kafka.TopicID]bool{},
+		disks: machine.NewDisks(), tuned: map[kafka.TopicID]bool{},
 		created: make(chan struct{}), earlyMoved: make(chan struct{}),
 		early: movingGroup{name: "early-mover"}, late: movingGroup{name: "late-mover"},
 	}
+	m.standby = a.has("link-standby") || a.has("disasters") // the operator does not repeat a lost promotion
 	m.forced = a.has("link-now") && !m.lossy && !m.standby
 	a.migration = m
 	a.set(

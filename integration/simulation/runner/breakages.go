@@ -26,7 +26,7 @@ func breakageParts() map[string]neededParts {
 		"erase-whole-batch":        {"erasure", "old-level"},
 		"registry-stale-decision":  {"schemas", "old-level"},
 		"registry-no-id-gap":       {"schemas-restored", "old-level"},
-		"link-promotes-early":      {"link", "old-level,link-now,link-standby"},
+		"link-promotes-early":      {"link", "old-level,link-now,link-standby,disasters"},
 		"restore-aborts-committed": {"restore,transactions,compaction", ""},
 		"restore-reuses-offsets":   {"restore", "old-level"},
 		"import-trusts-position":   {"restore,import", ""},
