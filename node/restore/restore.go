@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
@@ -126,6 +127,12 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 	if err := r.confirmClaim(ctx); err != nil {
 		return err
+	}
+	// Otherwise a node that joins and becomes the controller before this one has put it there takes its store for wrong.
+	if !r.files.Config.Alone() {
+		if err := marker.Put(ctx, r.bucket, r.cluster); err != nil {
+			return err
+		}
 	}
 	return r.removeMark()
 }
