@@ -131,7 +131,7 @@ func promisesNewOffsets(saved *checkpoint.Checkpoint, id kafka.TopicIDPartition)
 }
 
 // rebind gives the ledgers of a topic to its successor, so that clients continue with that. It needs the model's mutex.
-func (s *simulation) rebind(published []*topic, from, to kafka.TopicID) {
+func (s *simulation) rebind(from, to kafka.TopicID) {
 	for _, h := range s.model.histories {
 		if h.id.ID == from {
 			delete(s.model.historyByID, h.id)
@@ -139,7 +139,7 @@ func (s *simulation) rebind(published []*topic, from, to kafka.TopicID) {
 			s.model.historyByID[h.id] = h
 		}
 	}
-	for _, t := range slices.Concat(published, s.model.topics) {
+	for _, t := range s.model.topics {
 		if t.id == kadm.TopicID(from) {
 			t.id = kadm.TopicID(to)
 		}

@@ -126,7 +126,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 			e.alterations.begin(t.Name, []string{"remote.storage.enable=true"})
 		}
 	}
-	topics, exact := e.allTopics(), e.clockSkew() == 0
+	exact := e.clockSkew() == 0
 	e.model.mu.Lock()
 	defer e.model.mu.Unlock()
 	for _, h := range e.model.histories {
@@ -144,7 +144,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 			if t.Tiered() {
 				e.failf("the tiered topic %s has lost its id", t.Name)
 			}
-			e.rebind(topics, t.ID, now.ID)
+			e.rebind(t.ID, now.ID)
 			recreated = append(recreated, t.Name)
 		}
 	}

@@ -47,6 +47,9 @@ func (s *simulation) withPartitions(t topic, count int) *topic {
 
 // publish adds a topic to allTopics, or replaces the one with its name.
 func (s *simulation) publish(t *topic) *topic {
+	s.model.mu.Lock()
+	s.model.topics = append(s.model.topics, t)
+	s.model.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if at := slices.IndexFunc(s.topics, func(other *topic) bool { return other.name == t.name }); at >= 0 {
