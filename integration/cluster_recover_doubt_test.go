@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -145,4 +146,22 @@ func TestALossSoonAfterARecoveryReusesNoOffset(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARestoreListsTheRecordsOnBothSidesOfTheGapOfARecovery(t *testing.T) {
+	withDefaultTimers(t, func(c *cluster) {
+		c.createOn([]int{1, 4}, "t", tiered(map[string]string{"min.insync.replicas": "1", "firn.remote.roll.ms": "3600000"}))
+		c.configure(1, "t", "remote.log.copy.disable=true", "local.retention.ms=-2")
+		c.batches("t", 0, 0, 20)
+		c.sleep(3 * time.Minute)
+		c.stop(4)
+		c.loseTheVoter()
+		c.sleep(20 * time.Second)
+		first := c.batches("t", 0, 20, 5)[0].Offset
+		c.sleep(3 * time.Minute)
+		c.crash(loseAllUnsynced, 4)
+		c.wipe(4)
+		report := c.restore(4, firn.RestoreOptions{})
+		expectEqual(c.t, "lost offsets", fmt.Sprint(report.Topics[0].Partitions[0].Lost), fmt.Sprintf("[{0 20} {%d %d}]", first, first+5))
+	})
 }

@@ -80,7 +80,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.replicas = newReplicas(b, h, p)
 	parts.OnStop(p.replicas.Drain)
 	h.tier.SetReplicas(p.replicas)
-	h.checkpoints.SetLogs(p.ledOffsets)
+	h.checkpoints.SetLogs(p.ledOffsets, p.epochStart)
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
@@ -164,6 +164,24 @@ func (p *partitions) ledOffsets(tp kafka.TopicIDPartition, epoch kafka.LeaderEpo
 	log, _ := partition.Log() // a leader has one
 	highWatermark, end = log.HighWatermark(), log.EndOffset()
 	return highWatermark, end, partition.CheckLeader(epoch) == nil // as a follower, it may have truncated the log
+}
+
+// epochStart implements checkpoint.EpochStart.
+func (p *partitions) epochStart(tp kafka.TopicIDPartition, offset int64) (start int64) {
+	partition, err := p.replicas.PartitionByID(tp)
+	if err != nil {
+		return 0
+	}
+	log, err := partition.Log()
+	if err != nil {
+		return 0
+	}
+	for _, entry := range log.Epochs() {
+		if entry.StartOffset <= offset {
+			start = entry.StartOffset
+		}
+	}
+	return start
 }
 
 func newPeers(b *base.Base, deps Dependencies) *peers.Client {

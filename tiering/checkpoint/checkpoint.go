@@ -135,6 +135,8 @@ type Watermark struct {
 	Offset     int64 // the high watermark
 	Margin     int64 // how many further offsets the log may use before a later checkpoint has a new report
 	ReportedAt int64 // Unix ms at which the high watermark was still Offset
+	// GapStart is where the records before a gap end, once the log has crossed it and until it is uploaded. Otherwise 0.
+	GapStart int64
 }
 
 // The limits of a margin. The largest leaves half of a segment's offsets for records.

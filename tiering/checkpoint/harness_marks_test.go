@@ -71,7 +71,7 @@ func (f *fleet) start(brokers ...kafka.BrokerID) {
 				f.mu.Lock()
 				defer f.mu.Unlock()
 				return f.logs[tp].highWatermark, f.logs[tp].end, true
-			})
+			}, func(kafka.TopicIDPartition, int64) int64 { return 0 })
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.writers[broker] = w

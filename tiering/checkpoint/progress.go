@@ -30,12 +30,18 @@ const (
 // wait for a disk.
 type Logs func(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (highWatermark, end int64, leads bool)
 
+// EpochStart returns where the leader epoch of an offset starts in a log of this broker, or 0.
+type EpochStart func(tp kafka.TopicIDPartition, offset int64) int64
+
 // SetLogs has the writer report the watermarks of the partitions that this broker leads. Call it before Run.
-func (w *Writer) SetLogs(logs Logs) { w.progress.logs = logs }
+func (w *Writer) SetLogs(logs Logs, epochStart EpochStart) {
+	w.progress.logs, w.progress.epochStart = logs, epochStart
+}
 
 // progress follows the tiered logs that this broker leads.
 type progress struct {
-	logs Logs
+	logs       Logs
+	epochStart EpochStart
 
 	mu        sync.Mutex // guards the fields below; logs is called under it
 	led       map[kafka.TopicIDPartition]*ledLog
@@ -52,6 +58,7 @@ type ledLog struct {
 	firstEnd           int64
 	end                int64
 	remoteEnd, ceiling int64
+	gapStart, gapEnd   int64   // of the last gap that the log was seen to have crossed
 	recent             float64 // used offsets, each weighted by its age
 	protection         protection
 	outrunSince        time.Time // zero while the log is protected
@@ -133,12 +140,23 @@ func (w *Writer) sampleLogs() (marks []mark, unsaved bool) {
 			}
 			l.topic, l.linked = topic.Name, topic.Linked()
 			m := mark{tp, l.epoch, l.advance(partition.Tier, highWatermark, end, weight)}
-			m.ReportedAt = reportedAt
+			m.ReportedAt, m.GapStart = reportedAt, p.gapStart(tp, l)
 			l.noteOutrun(now)
 			marks, unsaved = append(marks, m), unsaved || !l.protection.Known || l.protection.Offset != end
 		}
 	}
 	return marks, unsaved
+}
+
+// gapStart looks it up once for each gap. The leader epoch of the first new batch starts before the gap.
+func (p *progress) gapStart(tp kafka.TopicIDPartition, l *ledLog) int64 {
+	if l.ceiling == 0 || l.end <= l.ceiling || l.linked {
+		return 0
+	}
+	if l.gapEnd != l.ceiling {
+		l.gapStart, l.gapEnd = p.epochStart(tp, l.ceiling), l.ceiling
+	}
+	return l.gapStart
 }
 
 // reportWatermarks reports to the controller until ctx ends: at each sample until a checkpoint has every log's end, and

@@ -88,7 +88,7 @@ func TestTheFormatIsForEver(t *testing.T) {
 	static.StaticConfigs = map[string]string{"log.retention.ms": "-1"}
 	marked[0].partitions[1].partition.Ceiling = 1_000_030
 	marked = append(marked, &shard{shardID: shardID{kind: shardOfWatermarks}, marks: []mark{{
-		kafka.TopicIDPartition{ID: id(0x20), Partition: 1}, 5, Watermark{true, 40, 2_000_000, 1_700_000_000_000},
+		kafka.TopicIDPartition{ID: id(0x20), Partition: 1}, 5, Watermark{true, 40, 2_000_000, 1_700_000_000_000, 30},
 	}}})
 	for root, shards := range map[*Root][]*shard{
 		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,

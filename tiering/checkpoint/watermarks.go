@@ -33,14 +33,15 @@ type mark struct {
 
 func appendMark(dst []byte, m mark) []byte {
 	dst = binary.AppendVarint(command.AppendPartition(dst, m.tp), int64(m.epoch))
-	return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(dst, m.Offset), m.Margin), m.ReportedAt)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, m.Offset), m.Margin)
+	return binary.AppendVarint(binary.AppendVarint(dst, m.ReportedAt), m.GapStart)
 }
 
 func readMarks(c *command.Cursor) []mark {
-	const minBytes = 16 + 5
+	const minBytes = 16 + 6
 	return list(c, minBytes, func(c *command.Cursor) mark {
 		m := mark{tp: c.Partition(), epoch: c.LeaderEpoch()}
-		m.Watermark = Watermark{Known: true, Offset: c.Int64(), Margin: c.Int64(), ReportedAt: c.Int64()}
+		m.Watermark = Watermark{Known: true, Offset: c.Int64(), Margin: c.Int64(), ReportedAt: c.Int64(), GapStart: c.Int64()}
 		if m.Offset < 0 || m.Margin < 0 || m.Margin > MaxMargin {
 			c.Fail(fmt.Sprintf("a watermark at offset %d with a margin of %d", m.Offset, m.Margin))
 		}

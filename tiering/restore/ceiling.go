@@ -23,7 +23,11 @@ func FirstLost(remoteEnd, ceiling, logEnd int64) int64 {
 
 // appendUnrestored adds the offsets that a log had committed after its remote end, if it has reported any.
 func appendUnrestored(ranges []Range, remoteEnd, ceiling int64, report checkpoint.Watermark) []Range {
-	if first := FirstLost(remoteEnd, ceiling, report.Offset); report.Known && first < report.Offset {
+	first := FirstLost(remoteEnd, ceiling, report.Offset)
+	if end := min(report.GapStart, first); remoteEnd < end { // a quorum recovery had kept them
+		ranges = append(ranges, Range{remoteEnd, end})
+	}
+	if report.Known && first < report.Offset {
 		return append(ranges, Range{first, report.Offset})
 	}
 	return ranges

@@ -104,7 +104,11 @@ func TestAGapIsNotReportedAsLost(t *testing.T) {
 		"no report":                {Partition{End: 100}, nil},
 		"a pending gap":            {Partition{End: 100, PendingCeiling: 900, Watermark: reported(100, 1)}, nil},
 		"records after a gap":      {Partition{End: 100, PendingCeiling: 900, Watermark: reported(930, 1)}, []Range{{900, 930}}},
-		"an uploaded gap":          {Partition{End: 910, PendingCeiling: 900, Watermark: reported(930, 1)}, []Range{{910, 930}}},
+		"records on both sides of a gap": {
+			Partition{End: 100, PendingCeiling: 900, Watermark: checkpoint.Watermark{Known: true, Offset: 930, GapStart: 120}},
+			[]Range{{100, 120}, {900, 930}},
+		},
+		"an uploaded gap": {Partition{End: 910, PendingCeiling: 900, Watermark: reported(930, 1)}, []Range{{910, 930}}},
 	} {
 		if got := test.partition.Unrestored(); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
