@@ -109,6 +109,7 @@ func (m *model) startOver() {
 // setBack tells all parts of a disaster. Call it while no node runs.
 func (e *episode) setBack(to setback) {
 	e.faults.replicasMoved.Store(true)
+	e.faults.setbacks.Add(1)
 	e.observer.forget()
 	e.noteLeftovers()
 	e.alterations.mayBeLost(to.since)

@@ -45,7 +45,7 @@ func bulkReads(a *actor) {
 
 func readPinned(a *actor, topic string) {
 	var pin view.Pin
-	asked := time.Now()
+	asked, generation := time.Now(), a.faults.setbacks.Load()
 	body := fmt.Sprintf(`{"topic":%q}`, topic)
 	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins+view.ReadsAllFormats, body, &pin) != nil {
 		return
@@ -56,6 +56,9 @@ func readPinned(a *actor, topic string) {
 	time.Sleep(upTo(a.random, 20*time.Second))
 	if a.awaitActivity(); time.Since(asked) >= time.Duration(pin.LeaseMs)*time.Millisecond {
 		return // the pin has expired
+	}
+	if a.faults.setbacks.Load() != generation {
+		return // no checkpoint has pins, so a disaster ends them
 	}
 	if second := readSnapshot(a, snapshot, committed); !bytes.Equal(first, second) {
 		a.failf("two reads of one pin of %s differ: %d and %d bytes", topic, len(first), len(second))

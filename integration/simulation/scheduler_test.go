@@ -19,10 +19,10 @@ type scheduler struct {
 	checkpointLost atomic.Bool                  // the newest checkpoint was deleted, and has no successor yet
 	damagedObjects atomic.Pointer[objectDamage] // nil until some are drawn
 	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery.
-	leftovers   sync.Map
-	restores    atomic.Int64
-	restoring   atomic.Bool // the command runs
-	aftershocks atomic.Bool // they have been scheduled
+	leftovers          sync.Map
+	setbacks, restores atomic.Int64
+	restoring          atomic.Bool // the command runs
+	aftershocks        atomic.Bool // they have been scheduled
 
 	mu         sync.Mutex // guards the fields below
 	claimed    map[any]bool
