@@ -75,6 +75,21 @@ func TestAReaderWithAStoredOffsetGetsAllNewRecordsAfterEachRestore(t *testing.T)
 	}
 }
 
+// The earlier runs have written their checkpoints, but nobody may have seen their reports.
+func TestARestoreThatIsRepeatedOnNewDisksListsTheSameLoss(t *testing.T) {
+	run(t, 107, fewJournals, func(s *scenario) {
+		want := []firn.RestoreRange{{Start: s.withUnuploadedRecords(), End: 500}}
+		for round := range 3 {
+			s.loseDisks()
+			report := try(s.tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t)
+			if lost := endOf(t, report, "events").Lost; !slices.Equal(lost, want) {
+				t.Errorf("restore %d lists %v as lost, want %v", round+1, lost, want)
+			}
+			s.start()
+		}
+	})
+}
+
 func TestARestoreReusesOffsetsOnRequest(t *testing.T) {
 	run(t, 105, fewJournals, func(s *scenario) {
 		end := s.withUnuploadedRecords()

@@ -97,7 +97,8 @@ type Partition struct {
 	PendingCeiling, Ceiling int64
 	// Seen is the highest offset that a group had committed, or that a replaced successor had reached.
 	Seen int64
-	// Replaced are the offsets that replaced successors had accepted, and ReplacedMargin is their largest margin.
+	// Replaced are the lost offsets of other clusters: replaced successors, or a predecessor whose restore is repeated.
+	// ReplacedMargin is the largest margin of those successors.
 	Replaced       []Range
 	ReplacedMargin int64
 }
@@ -181,6 +182,9 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 		if err := p.addDeleted(ctx, read); err != nil {
 			return nil, err
 		}
+	}
+	if err := p.repeatLosses(ctx); err != nil {
+		return nil, err
 	}
 	p.plan.noteCommitted(read)
 	p.addGroups(read.Groups, time.Now().UnixMilli())

@@ -37,6 +37,42 @@ func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
+// repeatLosses lists the losses of earlier restores again, in the partitions that have had no record since. If such a
+// restore was interrupted after its checkpoint, nobody has seen its report.
+func (p *planner) repeatLosses(ctx context.Context) error {
+	if !p.plan.RepeatsRestore() {
+		return nil
+	}
+	ancestors := map[kafka.UUID]map[kafka.TopicID]*checkpoint.Topic{p.cluster: nil}
+	for topic := range p.plan.allTopics() {
+		for _, origin := range slices.Backward(topic.Origins) {
+			if _, known := ancestors[origin]; !known {
+				read, err := checkpoint.Read(ctx, p.bucket, origin)
+				if errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived) {
+					read, err = &checkpoint.Checkpoint{}, nil
+				}
+				if err != nil {
+					return err
+				}
+				ancestors[origin] = topicsOf(read)
+			}
+			if theirs := ancestors[origin][topic.ID]; theirs != nil {
+				for i := range min(len(topic.Partitions), len(theirs.Partitions)) {
+					topic.Partitions[i].repeatLoss(&theirs.Partitions[i])
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Partition) repeatLoss(theirs *checkpoint.Partition) {
+	if len(p.Replaced) == 0 && p.End < p.PendingCeiling && p.Watermark.Offset <= p.PendingCeiling &&
+		p.Watermark != theirs.Watermark {
+		p.Replaced = appendUnrestored(nil, p.End, theirs.Ceiling, theirs.Watermark)
+	}
+}
+
 // predecessor returns the one cluster that topics were restored from, or zero if there are none or several.
 func (p *Plan) predecessor() (cluster kafka.UUID) {
 	for i := range p.Topics {
