@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/restore"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
@@ -174,6 +176,11 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 	}
 	defer release()
 	tier := deleted.Topic.Partitions[id.Partition].Tier
+	if uploads && log.EndOffset() > tier.End { // both the comparison and the upload need the leader epochs
+		if err := log.RecallEpochs(ctx, restore.Recall(m.options.Bucket, m.manifests)); err != nil {
+			return fmt.Errorf("read the leader epochs of the remote segments: %w", err)
+		}
+	}
 	last.Diverges = deleted.Uploads[id.Partition].Unsure && log.EndOffset() > tier.End &&
 		log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch())
 	// The next attempt needs the batches of a diverging log for its comparison. A wrong store may lack the segments.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/restore"
 )
 
@@ -64,6 +66,29 @@ func TestUploadsContinueIfTheSegmentWithTheLeaderEpochsIsLost(t *testing.T) {
 		b.runRecalls()
 		if end, got := b.tierState().End, b.log().Epochs(); end != 15 || !slices.Equal(got, all[1:]) {
 			t.Errorf("the remote end is %d and the epochs are %v, want 15 and %v", end, got, all[1:])
+		}
+	})
+}
+
+func TestTheLastUploadOfADeletedTopicReadsTheLeaderEpochsOfTheBucket(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, want := movedBack(t)
+		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level8})
+		b.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpGet), Then: objectstore.Refuse()})
+		b.propose(command.DeleteTopic{ID: testTopic, DeletedAt: 1, MinWaitMs: 1 << 30, MaxWaitMs: 1 << 30})
+		expect := func(when string, done bool, end int64) {
+			b.sleep(5 * time.Minute)
+			deleted, _ := b.meta.Image().Deleted(testTopic)
+			if got, tier := deleted.Uploads[0], deleted.Topic.Partitions[0].Tier; got.Done != done || tier.End != end {
+				t.Fatalf("%s, the last upload is %+v at offset %d, want done: %t at %d", when, got, tier.End, done, end)
+			}
+		}
+		expect("while reads fail", false, 5)
+		b.bucket.SetRules()
+		expect("once reads work", true, 15)
+		newest := get[*storage.RestoredLog](t)(restore.Recall(b.disks.bucket, b.tier.Manifests())(t.Context(), eventsID, 15))
+		if !slices.Equal(newest.Epochs, want) {
+			t.Errorf("the bucket has the epochs %v, want %v", newest.Epochs, want)
 		}
 	})
 }

@@ -176,7 +176,7 @@ func start(t testing.TB, d *disks, s setup) *broker {
 	b.tier = tiering.New(tiering.Options{
 		Logger: logger, Registerer: b.registry, BrokerID: testBroker, ClusterID: testCluster,
 		Bucket: &steppedBucket{b.bucket, s.perform}, Metadata: &steppedMetadata{b.meta, s.perform},
-		Garbage: b.meta, Reign: b.meta.Reign, Reserved: b.meta.Reserved, Logs: b.logs,
+		Garbage: b.meta, Reign: b.meta.Reign, Reserved: b.meta.Reserved, Logs: b.logs, Parked: b.logs,
 		Layers: func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{Static: s.static} },
 		Config: s.config, Packer: b.packer,
 		Events: &tiering.Events{UploadFailed: func(_ kafka.TopicPartition, base int64, err error) {
@@ -219,10 +219,20 @@ func (b *broker) openLogs(ctx context.Context, logger *slog.Logger) {
 		Store: b.db.Space(state.SpaceStorage), SyncStore: b.db.Flush, Policy: b.setup.policy, Logger: logger,
 		Remote: func(id kafka.TopicIDPartition) (storage.RemoteRange, bool) {
 			partition, found := b.meta.Image().PartitionByID(id)
+			if !found {
+				partition, found = b.meta.Image().DeletedPartition(id)
+			}
 			if !found || partition.Tier == nil {
 				return storage.RemoteRange{}, false
 			}
 			return storage.RemoteRange{StartOffset: partition.Tier.Start, EndOffset: partition.Tier.End}, true
+		},
+		Deletion: func(id kafka.TopicIDPartition) (deletion storage.Deletion) {
+			if deleted, found := b.meta.Image().Deleted(id.ID); found {
+				deletion.Deleted, deletion.Index = true, deleted.Index
+				_, deletion.Park = deleted.Awaits(id.Partition, testBroker)
+			}
+			return deletion
 		},
 		Events: &storage.Events{SegmentRolled: func(tp kafka.TopicPartition, base int64) {
 			if b.tier != nil {

@@ -31,12 +31,9 @@ func (l *Log) epochsBegin() int64 {
 	return l.epochs.entries[0].StartOffset
 }
 
-// retryEpochs ends the wait of AwaitsEpochs, unless it returns an error.
+// retryEpochs is RecallEpochs that logs a failure.
 func (l *Log) retryEpochs(ctx context.Context, recall Recall) error {
-	if !l.lacksEpochs.Load() {
-		return nil
-	}
-	err := l.recallEpochs(ctx, recall)
+	err := l.RecallEpochs(ctx, recall)
 	if err != nil && ctx.Err() == nil {
 		l.env.logger.Info("failed to read the leader epochs of remote segments, retrying",
 			"partition", l.topicPartition.String(), "err", err)
@@ -44,7 +41,12 @@ func (l *Log) retryEpochs(ctx context.Context, recall Recall) error {
 	return err
 }
 
-func (l *Log) recallEpochs(ctx context.Context, recall Recall) error {
+// RecallEpochs ends the wait of AwaitsEpochs, unless it returns an error. RunRecalls does that for the logs in service,
+// but not for parked ones.
+func (l *Log) RecallEpochs(ctx context.Context, recall Recall) error {
+	if !l.lacksEpochs.Load() {
+		return nil
+	}
 	var earlier leaderEpochs
 	if remote, tiered := l.remote(); tiered && remote.StartOffset < remote.EndOffset {
 		restored, err := recall(ctx, l.partition(), remote.EndOffset)

@@ -96,6 +96,14 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	return tree, err
 }
 
+// GetEvenIfDeleted is Get that also finds a deleted topic that can be brought back.
+func (m *Manifests) GetEvenIfDeleted(ctx context.Context, tp kafka.TopicIDPartition) (*Tree, error) {
+	if deleted, found := m.options.Source.Image().Deleted(tp.ID); found {
+		return m.Read(deleted.Topic.Heading(), tp)
+	}
+	return m.Get(ctx, tp)
+}
+
 // Read is Get without the cache. The topic may be a deleted one.
 func (m *Manifests) Read(topic image.Heading, tp kafka.TopicIDPartition) (*Tree, error) {
 	tier, items, err := m.options.Source.Items(tp)

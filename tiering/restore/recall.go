@@ -14,7 +14,7 @@ import (
 // the records before the offset at which it begins anew. The newest segment, which ends there, has it.
 func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall {
 	return func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*storage.RestoredLog, error) {
-		tree, err := manifests.Get(ctx, id)
+		tree, err := manifests.GetEvenIfDeleted(ctx, id)
 		if err != nil {
 			return nil, err
 		}
