@@ -140,7 +140,7 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return failed(fmt.Errorf("fetch %s from %d, below its log start offset %d: %w",
 			f.Partition.topicPartition, f.Offset, result.LogStartOffset, kafka.OffsetOutOfRange)), nil
 	}
-	if params.Follower == nil && f.Offset > log.EndOffset() && f.Offset <= f.Partition.state.Load().ceiling() {
+	if params.Follower == nil && isInPendingGap(log, f) {
 		result.AtEnd = true // the consumer has read lost records, and the next one will be at or after its offset
 		return result, nil
 	}
@@ -149,6 +149,10 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		result.Epochs = epochsAhead(log, f)
 	}
 	return result, cold
+}
+
+func isInPendingGap(log *storage.Log, f *FetchPartition) bool {
+	return f.Offset > log.EndOffset() && f.Offset <= f.Partition.state.Load().ceiling()
 }
 
 // borders is an answer without records. All that is answered is of the moment at which the high watermark is read,
