@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -101,7 +100,7 @@ func (e *episode) restoreOn(n *node) (report *firn.RestoreReport) {
 
 // killRestore ends a restore that has not finished, and leaves the disks as a kill or a power loss does.
 func (e *episode) killRestore(p *process, cancel func()) {
-	if _, err := p.owner.files().Stat(metadataDirectory + "/" + base.RestoreMarkName); err != nil {
+	if _, err := p.owner.files().Stat(metadataDirectory + "/restore-unfinished.json"); err != nil {
 		return
 	}
 	p.crashed.Store(true)
