@@ -107,7 +107,7 @@ func TestWhatIsKnownOfSurvivingLogs(t *testing.T) {
 	}{
 		"no lost replica":           {image.Partition{Replicas: ids{2}, ISR: ids{2}}, 0, logComplete, logComplete},
 		"a later leader epoch":      {image.Partition{Replicas: ids{2}, ISR: ids{2}}, 2, logComplete, logBehind},
-		"the lost one was behind":   {image.Partition{Replicas: ids{1, 2}, ISR: ids{2}}, 0, logComplete, logBehind},
+		"the lost one was behind":   {image.Partition{Replicas: ids{1, 2}, ISR: ids{2}}, 0, logUnproven, logBehind},
 		"both were in sync":         {image.Partition{Replicas: ids{1, 2}, ISR: ids{1, 2}}, 0, logUnproven, logBehind},
 		"the lost one was eligible": {image.Partition{Replicas: ids{1, 2}, ISR: ids{2}, Eligible: ids{1}}, 0, logUnproven, logBehind},
 		"the survivor was behind":   {image.Partition{Replicas: ids{1, 2}, ISR: ids{1}}, 0, logBehind, logBehind},
