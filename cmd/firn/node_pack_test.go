@@ -215,9 +215,9 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 			}
 		}
 		lower := node.Dependencies{Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level2}}}
-		_, err := node.Restore(t.Context(), newPackingNode(t, copied, command.Level2).cfg, lower, node.RestoreOptions{})
+		report, err := node.Restore(t.Context(), newPackingNode(t, copied, command.Level2).cfg, lower, node.RestoreOptions{})
 		if err == nil || !strings.Contains(err.Error(), "restore it with a newer release") {
-			t.Fatalf("a release that offers level 2, from a checkpoint at level %d: %v", checkpointLevel, err)
+			t.Fatalf("a release that offers level 2, from a checkpoint at level %d: %v, %+v", checkpointLevel, err, report)
 		}
 		restored := newPackingNode(t, copied, command.Level2)
 		if _, err := node.Restore(t.Context(), restored.cfg, node.Dependencies{}, node.RestoreOptions{}); err != nil {

@@ -19,7 +19,7 @@ type tracker struct {
 	image *image.Image             // as of the last change
 	dirty map[shardID]struct{}     // shards of topics that may have changed
 	all   bool                     // every shard of topics may have changed
-	needs map[kafka.TopicID]uint64 // index of a topic's last creation, reconfiguration or undo that no checkpoint has yet
+	needs map[kafka.TopicID]uint64 // index of a topic's last change that its uploads wait for, if no checkpoint has it yet
 	// needsAll is the same for all topics: what happened before the node started is not known.
 	needsAll uint64
 	covered  uint64            // index up to which a checkpoint has all
@@ -91,6 +91,8 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 		t.dirty[shardOfPartition(tp)] = struct{}{}
 		if shownAgain(before, img, tp) {
 			t.needs[tp.ID], undone = delta.Index, true
+		} else if old, existed := before.PartitionByID(tp); existed && old.Tier == nil {
+			t.needs[tp.ID] = delta.Index // a restore looks for segments only where the checkpoint has a tier state
 		}
 	}
 	return undone

@@ -33,6 +33,25 @@ func TestOnlyWhatACheckpointSaysMakesAShardDirty(t *testing.T) {
 	}
 }
 
+// A restore looks for newer segments only in the partitions that have a tier state in the checkpoint.
+func TestAnUploadWaitsForACheckpointWithTheTierStateOfItsPartition(t *testing.T) {
+	topic := &image.Topic{ID: kafka.TopicID{1}, Name: "t", Partitions: []*image.Partition{{}}}
+	tracker, img, tp := newTracker(), image.Empty().WithTopic(topic), kafka.TopicIDPartition{ID: topic.ID}
+	tracker.apply(img, image.Delta{Index: 1, TopicsCreated: []*image.Topic{topic}})
+	tracker.cover(1)
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	tracker.apply(img.WithTier(tp, &image.TierState{}), image.Delta{Index: 2, TierChanged: []kafka.TopicIDPartition{tp}})
+	if tracker.await(expired, topic.ID) == nil {
+		t.Error("the upload does not wait, although the checkpoint has the partition without a tier state")
+	}
+	tracker.cover(2)
+	tracker.apply(img.WithTier(tp, &image.TierState{End: 5}), image.Delta{Index: 3, TierChanged: []kafka.TopicIDPartition{tp}})
+	if err := tracker.await(expired, topic.ID); err != nil {
+		t.Errorf("the next upload waits too: %v", err)
+	}
+}
+
 // A new controller receives its own questions until its image names it, which a hung log disk delays without limit. If
 // such a question woke the writer, it would ask again at once.
 func TestAWriterIsNotWokenByItsOwnQuestion(t *testing.T) {

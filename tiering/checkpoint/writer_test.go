@@ -278,6 +278,10 @@ func TestNoSegmentComesBeforeTheCheckpointOfItsTopic(t *testing.T) {
 		}
 		w.fail(func(call objectstore.Call) bool { return call.Operation == objectstore.OpPut })
 		topic := w.createTopic(0x20, "events", 1)
+		w.change(func(img *image.Image) (*image.Image, image.Delta) { // as a leader does before its first upload
+			tp := kafka.TopicIDPartition{ID: topic.ID}
+			return img.WithTier(tp, &image.TierState{}), image.Delta{TierChanged: []kafka.TopicIDPartition{tp}}
+		})
 		done := await(topic)
 		w.pass(10 * time.Second)
 		select {
