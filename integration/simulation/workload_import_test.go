@@ -120,7 +120,9 @@ func (j *importJob) addFile(a *actor) {
 	for row := range f.rows {
 		text = fmt.Appendf(text, "{\"id\":%q}\n", f.key(row))
 	}
-	a.must("write "+f.name, os.WriteFile(filepath.Join(a.plan.scratch, f.name), text, 0o644))
+	path := filepath.Join(a.plan.scratch, f.name)
+	a.must("write "+f.name, os.WriteFile(path, text, 0o644))
+	a.must("date "+f.name, os.Chtimes(path, f.first, f.first)) // the command sends that time to the brokers
 	j.files = append(j.files, f)
 }
 
