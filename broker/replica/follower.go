@@ -97,7 +97,7 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	case answer.Err != nil:
 		return answer.Err
 	case answer.Diverging != nil:
-		return p.cut(log, epoch, *answer.Diverging)
+		return p.cut(log, epoch, answer)
 	case p.hasUnprovenTail(log, epoch, answer):
 		return p.dropUnprovenTail(log, epoch)
 	case len(answer.Records) > 0:
@@ -172,13 +172,18 @@ func (p *Partition) followHighWatermark() {
 }
 
 // cut removes what the leader does not have, by leader epochs.
-func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, leaders storage.EpochEndOffset) error {
-	end, to := log.EndOffset(), log.DivergesAt(leaders)
+func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, answer Fetched) error {
+	end, to := log.EndOffset(), log.DivergesAt(*answer.Diverging)
 	if err := p.keepCommitted(log, epoch, to); err != nil {
 		return err
 	}
 	p.manager.options.Logger.Info("truncated follower log to match the leader",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())
+	// The leader's epochs begin at its log start offset, so the logs may differ below it. Those records are deleted, but
+	// their producer state would have this replica acknowledge a retry of a batch that was never committed.
+	if 0 < to && to <= answer.LogStartOffset {
+		return log.StartAs(epoch, to)
+	}
 	return log.TruncateAs(epoch, to)
 }
 

@@ -177,3 +177,23 @@ func TestAFollowerRestartsAtTheLeadersLogStartIfTheTierStateIsOnlyACeiling(t *te
 		t.Errorf("the log ends at %d: %v", p.log.EndOffset(), err)
 	}
 }
+
+// The leader's epochs begin at its log start offset, so the follower's records below that may be ones that were never
+// committed. Their producer state would have it acknowledge a retry that it has not stored.
+func TestAFollowerThatDivergesAtTheLeadersLogStartKeepsNoRecord(t *testing.T) {
+	for leaderStart, wantLocalStart := range map[int64]int64{2: 0, 3: 3} {
+		m := onDisk(t, Options{BrokerID: 1})
+		for range 5 {
+			appendAs(t, m, 1)
+		}
+		p := m.follow(t, replicated(4, 2, 1))
+		log, _ := p.Log()
+		diverging := &storage.EpochEndOffset{Epoch: log.EpochAt(0), EndOffset: 3}
+		if err := p.TakeFetched(4, Fetched{LogStartOffset: leaderStart, Diverging: diverging}); err != nil {
+			t.Fatal(err)
+		}
+		if log.LocalLogStartOffset() != wantLocalStart || log.EndOffset() != 3 {
+			t.Errorf("with a leader that starts at %d, it has [%d, %d)", leaderStart, log.LocalLogStartOffset(), log.EndOffset())
+		}
+	}
+}
