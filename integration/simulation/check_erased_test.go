@@ -54,6 +54,14 @@ func erasedRecords(a *actor) {
 	})
 }
 
+// awaitsPausedLink reports whether an erasure asks the operator to resume a link that a restore has paused.
+func awaitsPausedLink(img *image.Image, e *image.Erasure) bool {
+	topic, _ := img.HeadingByID(e.TopicID)
+	return topic.Link.Is(image.LinkPaused) && slices.ContainsFunc(erase.Describe(img, e).Waiting, func(reason string) bool {
+		return strings.Contains(reason, "firn link resume")
+	})
+}
+
 func (e erasure) done() bool { return e.stored.Stage == image.ErasureDone }
 
 // finishErasures ends the holds that pause erasures, and waits for all whose topics are not deleted.
@@ -66,7 +74,7 @@ func (a *actor) finishErasures(current func() *image.Image, options ...kgo.Opt) 
 			if topic, _ := img.HeadingByID(e.TopicID); e.Stage != image.ErasureDone && settings.IsHeld(topic.Configs) {
 				_ = a.alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
 			}
-			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted {
+			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted && !awaitsPausedLink(img, e) {
 				a.deleteLostRecords(erase.Describe(img, e).Waiting)
 				return fmt.Errorf("the erasure in %s is %v: %q", e.Topic, e.Stage, erase.Describe(img, e).Waiting)
 			}

@@ -146,7 +146,7 @@ func (h *history) cutAt(c cut) {
 	now := time.Now()
 	h.addLoss(&loss{from: c.end, skipsOffsets: c.skipsOffsets, fromBucket: c.fromBucket})
 	for _, l := range h.losses {
-		if l.measured = true; l.settled.IsZero() {
+		if l.measured = true; l.settled.IsZero() && l.epoch != math.MaxInt32 { // the source of a link may lose more
 			l.settled = now
 		}
 	}
