@@ -8,9 +8,10 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// AsOpened puts a bucket behind the timeouts and retries that one opened by its URL has.
+// AsOpened puts a bucket behind the scheduling, timeouts and retries that one opened by its URL has.
 func AsOpened(bucket objectstore.Bucket) objectstore.Bucket {
-	return objectstore.NewRetrying(timed{bucket}, objectstore.NewRetrier(slog.New(slog.DiscardHandler),
+	scheduled := objectstore.NewScheduled(timed{bucket}, objectstore.NewLimiter())
+	return objectstore.NewRetrying(scheduled, objectstore.NewRetrier(slog.New(slog.DiscardHandler),
 		rand.New(rand.NewPCG(1, 2)), objectstore.DefaultRetryPolicy()))
 }
 

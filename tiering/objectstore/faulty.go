@@ -37,6 +37,7 @@ type Fault struct {
 	bytes int
 	delay time.Duration
 	link  *Link
+	model *Distant
 }
 
 type faultKind int
@@ -49,6 +50,7 @@ const (
 	faultStall
 	faultDelay
 	faultSlow
+	faultDistant
 )
 
 // Refuse answers ErrUnavailable, and nothing has happened.
@@ -69,6 +71,9 @@ func Delay(by time.Duration) Fault { return Fault{kind: faultDelay, delay: by} }
 // Over performs the call after its bytes have crossed a link.
 func Over(link *Link) Fault { return Fault{kind: faultSlow, link: link} }
 
+// At performs the call after the time that a model of a distant store needs for it.
+func At(model *Distant) Fault { return Fault{kind: faultDistant, model: model} }
+
 // String names the fault.
 func (f Fault) String() string {
 	switch f.kind {
@@ -84,6 +89,8 @@ func (f Fault) String() string {
 		return "delayed by " + f.delay.String()
 	case faultSlow:
 		return fmt.Sprintf("over a link of %d bytes per second", f.link.bytesPerSecond)
+	case faultDistant:
+		return "at a distant store"
 	}
 	return "passed"
 }
@@ -196,7 +203,7 @@ func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error
 	switch fault := f.decide(&call); fault.kind {
 	case faultNone:
 		return perform()
-	case faultStall, faultDelay, faultSlow:
+	case faultStall, faultDelay, faultSlow, faultDistant:
 		if err := fault.wait(ctx, call); err != nil {
 			return localFailure(call.Operation, "faulty", call.Key, nil, err)
 		}
@@ -215,6 +222,9 @@ func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error
 func (f Fault) wait(ctx context.Context, call Call) error {
 	if f.kind == faultSlow {
 		return f.link.carry(ctx, call.Bytes)
+	}
+	if f.kind == faultDistant {
+		return f.model.serve(ctx, call.Bytes)
 	}
 	var over <-chan time.Time
 	if f.kind == faultDelay {
@@ -256,7 +266,7 @@ func (f *Faulty) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	switch fault.kind {
 	case faultNone:
 		return f.bucket.Get(ctx, key, offset, dst)
-	case faultStall, faultDelay, faultSlow:
+	case faultStall, faultDelay, faultSlow, faultDistant:
 		if err := fault.wait(ctx, call); err != nil {
 			return 0, localFailure(OpGet, "faulty", key, nil, err)
 		}

@@ -1,9 +1,11 @@
 package objectstore
 
 import (
+	"container/list"
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,106 +13,199 @@ import (
 )
 
 const (
-	// maxRequestsInFlight is where the limiter begins and what it never exceeds. Four streams fill a local network and
-	// about ten times as many one with the latency of a far region; the rest is for small requests in between.
-	maxRequestsInFlight = 64
-	// cutInterval is how long one reduction counts for: the answers to requests that were under way when it was made
+	// MaxRequests is how many requests a store gets at a time, apart from the spare slots. Four streams fill a local
+	// network, and about ten times as many one with the latency of a far region. Work that consists of independent
+	// requests should offer this many, as far as its memory allows, and leave their order to the Limiter.
+	MaxRequests = 64
+	// spareShare gives one spare slot for so many regular ones. The spare slots are for the first request of a flow and
+	// for repeated requests, so that neither waits for a long transfer.
+	spareShare = 8
+	// maxConnections is one connection for each slot.
+	maxConnections = MaxRequests + MaxRequests/spareShare
+	// cutInterval is how long one reduction counts for: the responses to requests that were in flight when it was made
 	// say nothing new.
 	cutInterval = time.Second
 )
 
-// Limiter bounds the requests in flight of one process. A store that asks to slow down halves the bound; each success
-// raises it by a fraction, so that as many successes as the bound raise it by one (AIMD, as in TCP). Requests wait
-// their turn in the order they came.
+type flowKey struct{}
+
+// WithFlow returns a context whose requests belong to a flow, such as one consumer, one look-up or one background job.
+// Flows share a store equally. The key must be comparable. All requests without a flow form one flow.
+func WithFlow(ctx context.Context, key any) context.Context {
+	return context.WithValue(ctx, flowKey{}, key)
+}
+
+// FlowOf returns the key that WithFlow has set, or nil.
+func FlowOf(ctx context.Context) any { return ctx.Value(flowKey{}) }
+
+// Limiter schedules the requests of one process to one store. A free slot goes to the flow with the fewest requests in
+// flight, and within a flow to the oldest request. A store that asks to slow down halves the limit. Each success raises
+// it by a fraction, so that as many successes as the limit raise it by one (AIMD, as in TCP).
 type Limiter struct {
-	mu       sync.Mutex // guards the fields below
+	fixed bool
+
+	mu       sync.Mutex // guards the fields below, and those of flows and slots
 	limit    float64
 	inFlight int
-	waiting  []chan struct{} // closed when it is the waiter's turn
+	flows    map[any]*flow // those with requests
+	waiting  []*flow       // those with requests in their queue, in the order of their turns
 	lastCut  time.Time
 }
 
-// NewLimiter makes a limiter that lets the most through that it ever will.
-func NewLimiter() *Limiter { return &Limiter{limit: maxRequestsInFlight} }
+type flow struct {
+	key      any
+	inFlight int
+	queue    list.List // of *Slot
+}
 
-// Limit is how many requests may be in flight now.
+// Slot is the permission for one request.
+type Slot struct {
+	limiter *Limiter
+	flow    *flow
+	granted chan struct{}
+	place   *list.Element // in the flow's queue; nil once the slot is granted
+}
+
+// NewLimiter returns the limiter of a store.
+func NewLimiter() *Limiter { return &Limiter{limit: MaxRequests, flows: map[any]*flow{}} }
+
+// NewFixedLimiter returns a limiter without spare slots, for a limit that the user has set.
+func NewFixedLimiter(requests int) *Limiter {
+	return &Limiter{fixed: true, limit: float64(max(requests, 1)), flows: map[any]*flow{}}
+}
+
+// SetLimit changes the limit of a fixed limiter. Requests in flight continue.
+func (l *Limiter) SetLimit(requests int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.limit = float64(max(requests, 1))
+	l.admit()
+}
+
+// Limit returns how many requests one flow may have in flight now.
 func (l *Limiter) Limit() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return int(l.limit)
 }
 
-// Acquire waits until a request may start. Each success is followed by one Release.
-func (l *Limiter) Acquire(ctx context.Context) error {
-	l.mu.Lock()
-	if l.inFlight < int(l.limit) && len(l.waiting) == 0 {
-		l.inFlight++
-		l.mu.Unlock()
-		return nil
+// Acquire waits until a request of the context's flow may start. The caller releases the slot.
+func (l *Limiter) Acquire(ctx context.Context) (*Slot, error) {
+	slot, granted := l.enqueue(FlowOf(ctx))
+	if granted {
+		return slot, nil
 	}
-	turn := make(chan struct{})
-	l.waiting = append(l.waiting, turn)
-	l.mu.Unlock()
 	// The requests ahead have timeouts of their own, so waiting for them is no stall.
 	defer watchdog.Poll(ctx, func() bool { return true })()
 	select {
-	case <-turn:
-		return nil
+	case <-slot.granted:
+		return slot, nil
 	case <-ctx.Done():
-		l.leave(turn)
-		return context.Cause(ctx)
+		slot.Release()
+		return nil, context.Cause(ctx)
 	}
 }
 
-// leave gives up waiting. A turn that came at the same moment goes to the next one.
-func (l *Limiter) leave(turn chan struct{}) {
+func (l *Limiter) enqueue(key any) (slot *Slot, granted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, waiting := range l.waiting {
-		if waiting == turn {
-			l.waiting = append(l.waiting[:i:i], l.waiting[i+1:]...)
-			return
-		}
+	slot = &Slot{limiter: l, flow: l.flow(key), granted: make(chan struct{})}
+	if slot.flow.queue.Len() == 0 {
+		l.waiting = append(l.waiting, slot.flow)
 	}
-	l.inFlight--
+	slot.place = slot.flow.queue.PushBack(slot)
+	l.admit()
+	return slot, slot.place == nil
+}
+
+// acquireSpare returns a slot for a repeated request. It returns nil if none is free, or if the store has asked to slow
+// down and the limit has not recovered yet.
+func (l *Limiter) acquireSpare(key any) *Slot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.limit < MaxRequests || l.inFlight >= l.withSpare() {
+		return nil
+	}
+	slot := &Slot{limiter: l, flow: l.flow(key)}
+	slot.flow.inFlight++
+	l.inFlight++
+	return slot
+}
+
+// flow needs mu.
+func (l *Limiter) flow(key any) *flow {
+	if l.flows[key] == nil {
+		l.flows[key] = &flow{key: key}
+	}
+	return l.flows[key]
+}
+
+// withSpare needs mu.
+func (l *Limiter) withSpare() int {
+	if l.fixed {
+		return int(l.limit)
+	}
+	return int(l.limit) + int(l.limit)/spareShare
+}
+
+// Release ends a request, or its wait. It is called once.
+func (s *Slot) Release() {
+	l, f := s.limiter, s.flow
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.place == nil {
+		f.inFlight--
+		l.inFlight--
+	} else if f.queue.Remove(s.place); f.queue.Len() == 0 {
+		l.waiting = slices.DeleteFunc(l.waiting, func(other *flow) bool { return other == f })
+	}
+	if f.inFlight == 0 && f.queue.Len() == 0 {
+		delete(l.flows, f.key)
+	}
 	l.admit()
 }
 
-// outcome is what an answer says about the store's load.
-type outcome int
+// admit grants the free slots. It needs mu.
+func (l *Limiter) admit() {
+	for len(l.waiting) > 0 && l.inFlight < l.withSpare() {
+		turn := 0
+		for i, f := range l.waiting {
+			if f.inFlight < l.waiting[turn].inFlight {
+				turn = i
+			}
+		}
+		f := l.waiting[turn]
+		if f.inFlight > 0 && l.inFlight >= int(l.limit) {
+			return
+		}
+		slot := f.queue.Remove(f.queue.Front()).(*Slot)
+		if l.waiting = slices.Delete(l.waiting, turn, turn+1); f.queue.Len() > 0 {
+			l.waiting = append(l.waiting, f)
+		}
+		f.inFlight++
+		l.inFlight++
+		slot.place = nil
+		close(slot.granted)
+	}
+}
 
-const (
-	outcomeUnknown  outcome = iota // no answer, or one that says nothing about load
-	outcomeSuccess                 // the store keeps up
-	outcomeSlowDown                // the store asks for less
-)
-
-// Release ends a request.
-func (l *Limiter) Release(result outcome) {
+// observe adapts the limit to the HTTP status of a response.
+func (l *Limiter) observe(status int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch result {
-	case outcomeSuccess:
-		l.limit = min(maxRequestsInFlight, l.limit+1/l.limit)
-	case outcomeSlowDown:
+	switch {
+	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests:
 		if now := time.Now(); now.Sub(l.lastCut) >= cutInterval {
 			l.limit, l.lastCut = max(1, l.limit/2), now
 		}
-	}
-	l.inFlight--
-	l.admit()
-}
-
-func (l *Limiter) admit() {
-	for len(l.waiting) > 0 && l.inFlight < int(l.limit) {
-		close(l.waiting[0])
-		l.waiting = l.waiting[1:]
-		l.inFlight++
+	case status < http.StatusInternalServerError:
+		l.limit = min(MaxRequests, l.limit+1/l.limit)
+		l.admit()
 	}
 }
 
-// Transport lets the requests of next through as the limiter allows. A request is in flight until its answer's body has
-// been closed.
+// Transport lets the requests of next through as the limiter allows. A request is in flight until the body of its
+// response is closed. The reads of a Scheduled bucket have their slot already.
 func (l *Limiter) Transport(next http.RoundTripper) http.RoundTripper {
 	return limitedTransport{limiter: l, next: next}
 }
@@ -120,27 +215,29 @@ type limitedTransport struct {
 	next    http.RoundTripper
 }
 
+// slotHolder is the context key that marks a request which holds a slot of a limiter.
+type slotHolder struct{ limiter *Limiter }
+
 // RoundTrip implements http.RoundTripper.
 func (t limitedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	if err := t.limiter.Acquire(request.Context()); err != nil {
-		if request.Body != nil {
-			err = joinClose(err, request.Body)
+	release := func() {}
+	if request.Context().Value(slotHolder{t.limiter}) == nil {
+		slot, err := t.limiter.Acquire(request.Context())
+		if err != nil {
+			if request.Body != nil {
+				err = joinClose(err, request.Body)
+			}
+			return nil, err
 		}
-		return nil, err
+		release = sync.OnceFunc(slot.Release)
 	}
 	response, err := t.next.RoundTrip(request)
 	if err != nil {
-		t.limiter.Release(outcomeUnknown)
+		release()
 		return nil, err
 	}
-	result := outcomeSuccess
-	switch {
-	case response.StatusCode == http.StatusServiceUnavailable, response.StatusCode == http.StatusTooManyRequests:
-		result = outcomeSlowDown
-	case response.StatusCode >= http.StatusInternalServerError:
-		result = outcomeUnknown
-	}
-	response.Body = &releasingBody{ReadCloser: response.Body, release: sync.OnceFunc(func() { t.limiter.Release(result) })}
+	t.limiter.observe(response.StatusCode)
+	response.Body = &releasingBody{ReadCloser: response.Body, release: release}
 	return response, nil
 }
 

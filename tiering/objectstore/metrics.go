@@ -17,6 +17,7 @@ import (
 // and, of stores that speak Amazon's protocol, with the label bucket:
 //
 //	firn_objectstore_http_requests_total         by request, as price lists name them
+//	firn_objectstore_repeated_reads_total
 //	firn_objectstore_credentials_expire_seconds  in Unix time; 0: never
 //	firn_objectstore_credentials_failures_total
 type Metrics struct {
@@ -27,6 +28,7 @@ type Metrics struct {
 	duration *prometheus.HistogramVec
 
 	http                *prometheus.CounterVec
+	repeats             *prometheus.CounterVec
 	credentialsExpire   *prometheus.GaugeVec
 	credentialsFailures *prometheus.CounterVec
 }
@@ -43,6 +45,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 		errors:   counter("errors_total", "Failed attempts, by the store's response.", "operation", "status"),
 		retries:  counter("retries_total", "Retries.", "operation"),
 		http:     counter("http_requests_total", "Requests sent, as a store bills them.", "request"),
+		repeats:  counter("repeated_reads_total", "Reads that got a second request because the first was unusually slow."),
 		credentialsFailures: counter("credentials_failures_total",
 			"Failed attempts to get credentials. The current credentials are used until they expire."),
 		credentialsExpire: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -55,7 +58,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 		}, []string{"bucket", "operation"}),
 	}
 	for _, vec := range []**prometheus.CounterVec{&m.requests, &m.bytes, &m.errors, &m.retries, &m.http,
-		&m.credentialsFailures} {
+		&m.repeats, &m.credentialsFailures} {
 		if err := register(registerer, vec); err != nil {
 			return nil, err
 		}

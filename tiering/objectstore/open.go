@@ -102,7 +102,10 @@ func open(ctx context.Context, text string, deps Dependencies, directory func(vf
 	if err != nil {
 		return nil, err
 	}
-	store := &Store{logger: deps.Logger, retrier: NewRetrier(deps.Logger, deps.Rand, deps.Policy), inUse: deps.InUse}
+	store := &Store{
+		logger: deps.Logger, retrier: NewRetrier(deps.Logger, deps.Rand, deps.Policy), limiter: NewLimiter(),
+		inUse: deps.InUse,
+	}
 	var bucket Bucket
 	switch location.Scheme {
 	case schemeS3, schemeMinio:
@@ -135,7 +138,12 @@ func (s *Store) wrap(bucket Bucket, metrics *Metrics) {
 	s.retrier.retry = func(operation Operation) {
 		metrics.retries.WithLabelValues(s.label, string(operation)).Inc()
 	}
-	s.Bucket = NewPrefixed(NewRetrying(NewInstrumented(bucket, s.label, metrics), s.retrier), s.folder)
+	scheduled := NewScheduled(NewInstrumented(bucket, s.label, metrics), s.limiter)
+	scheduled.onRepeat = func() { metrics.repeats.WithLabelValues(s.label).Inc() }
+	if s.s3 == nil { // a second read of a slow disk only adds to its queue
+		scheduled.repeats = nil
+	}
+	s.Bucket = NewPrefixed(NewRetrying(scheduled, s.retrier), s.folder)
 }
 
 func (s *Store) openDirectory(location *url.URL, fsys vfs.FS, open func(vfs.FS, string) (*Directory, error)) (
@@ -176,7 +184,7 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies
 	s.traffic = &traffic{
 		next: transport, heavy: deps.Heavy, requests: metrics.http.MustCurryWith(prometheus.Labels{"bucket": s.label}),
 	}
-	cfg.Transport, cfg.Heavy = NewLimiter().Transport(s.traffic), deps.Heavy
+	cfg.Transport, cfg.Heavy = s.limiter.Transport(s.traffic), deps.Heavy
 	cfg.credentials = deps.Credentials
 	library, credentials, err := connect(ctx, &cfg, transport, func(expires time.Time, err error) {
 		metrics.renewed(s.label, expires, err)

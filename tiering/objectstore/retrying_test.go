@@ -207,33 +207,27 @@ func TestWaitsGrowAndAreDrawn(t *testing.T) {
 func TestTheLimiterHalvesOnSlowDownAndRecoversSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limiter := NewLimiter()
-		acquire := func() {
-			t.Helper()
-			if err := limiter.Acquire(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		finish := func(result outcome) { acquire(); limiter.Release(result) }
+		finish := limiter.observe
 		for range 10 {
-			finish(outcomeSlowDown) // all within a second: one event
+			finish(http.StatusServiceUnavailable) // all within a second: one event
 		}
 		if limiter.Limit() != 32 {
 			t.Errorf("after one event: %d", limiter.Limit())
 		}
 		for range 10 {
 			time.Sleep(time.Second)
-			finish(outcomeSlowDown)
+			finish(http.StatusTooManyRequests)
 		}
 		if limiter.Limit() != 1 {
 			t.Errorf("after eleven events: %d", limiter.Limit())
 		}
-		finish(outcomeSuccess)
+		finish(http.StatusOK)
 		if limiter.Limit() != 2 {
 			t.Errorf("after one success: %d", limiter.Limit())
 		}
-		finish(outcomeUnknown)
+		finish(http.StatusInternalServerError)
 		for range 3000 {
-			finish(outcomeSuccess)
+			finish(http.StatusOK)
 		}
 		if limiter.Limit() != 64 {
 			t.Errorf("after many successes: %d", limiter.Limit())
@@ -241,14 +235,23 @@ func TestTheLimiterHalvesOnSlowDownAndRecoversSlowly(t *testing.T) {
 	})
 }
 
+// occupy takes all regular slots.
+func occupy(t *testing.T, limiter *Limiter) (slots []*Slot) {
+	t.Helper()
+	for range MaxRequests {
+		slot, err := limiter.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		slots = append(slots, slot)
+	}
+	return slots
+}
+
 func TestRequestsWaitTheirTurnAtTheLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limiter := NewLimiter()
-		for range maxRequestsInFlight {
-			if err := limiter.Acquire(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
+		slots := occupy(t, limiter)
 		order := make(chan int, 3)
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range 3 {
@@ -257,7 +260,7 @@ func TestRequestsWaitTheirTurnAtTheLimiter(t *testing.T) {
 				waitCtx = ctx
 			}
 			go func() {
-				if err := limiter.Acquire(waitCtx); err == nil {
+				if _, err := limiter.Acquire(waitCtx); err == nil {
 					order <- i
 				}
 			}()
@@ -265,8 +268,8 @@ func TestRequestsWaitTheirTurnAtTheLimiter(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		for range 2 {
-			limiter.Release(outcomeUnknown)
+		for _, slot := range slots[:2] {
+			slot.Release()
 			synctest.Wait()
 		}
 		if first, second := <-order, <-order; first != 0 || second != 2 || len(order) != 0 {
@@ -288,7 +291,7 @@ func TestMetricsCountAttemptsBytesRetriesAndFailuresByStatus(t *testing.T) {
 			return nil
 		}
 		_, client, _ := s3Under(t, store, schemeS3, nil)
-		opened := &Store{retrier: client.retrier, label: client.name()}
+		opened := &Store{retrier: client.retrier, limiter: NewLimiter(), label: client.name()}
 		metrics, err := NewMetrics(registry)
 		if err != nil {
 			t.Fatal(err)

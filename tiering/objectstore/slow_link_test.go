@@ -2,7 +2,6 @@ package objectstore
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -63,15 +62,10 @@ func TestASlowTransferOutlastsEveryTimeoutAboveIt(t *testing.T) {
 func TestWaitingAtTheLimiterIsNoStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limiter := NewLimiter()
-		for range maxRequestsInFlight {
-			if err := limiter.Acquire(context.Background()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.AfterFunc(time.Hour, func() { limiter.Release(outcomeSuccess) })
+		time.AfterFunc(time.Hour, occupy(t, limiter)[0].Release)
 		ctx, cancel := watchdog.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := limiter.Acquire(ctx); err != nil {
+		if _, err := limiter.Acquire(ctx); err != nil {
 			t.Error(err)
 		}
 	})

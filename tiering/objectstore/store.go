@@ -35,6 +35,7 @@ type Store struct {
 	label   string // of metrics
 	logger  *slog.Logger
 	retrier *Retrier
+	limiter *Limiter
 	folder  string
 	rights  string      // what whoever uses it needs to be allowed to do, for messages
 	s3      *S3         // nil if the bucket is another kind

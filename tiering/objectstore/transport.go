@@ -37,8 +37,8 @@ func newTransport(budget *heavy.Budget) *http.Transport {
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dial,
 		TLSHandshakeTimeout: dialTimeout,
-		MaxConnsPerHost:     maxRequestsInFlight, // as many as can be used
-		MaxIdleConnsPerHost: maxRequestsInFlight,
+		MaxConnsPerHost:     maxConnections,
+		MaxIdleConnsPerHost: maxConnections,
 		IdleConnTimeout:     idleConnection,
 		WriteBufferSize:     writeBuffer,
 		ReadBufferSize:      readBuffer,

@@ -1,0 +1,82 @@
+package objectstore
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/watchdog"
+)
+
+// Distant is a model of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms, 200 ms for one request in
+// a hundred, and 1 s for one in a thousand. Each request has DistantBytesPerSecond, and their sum has no limit.
+type Distant struct {
+	mu       sync.Mutex // guards the fields below
+	rng      *rand.Rand
+	inFlight int
+	usage    DistantUsage
+}
+
+const (
+	// DistantBytesPerSecond is the rate of one request to a Distant store.
+	DistantBytesPerSecond = 80_000_000
+	// DistantRoundTrip is its median time to the first byte.
+	DistantRoundTrip = 30 * time.Millisecond
+)
+
+// DistantUsage is what a Distant store was asked for.
+type DistantUsage struct {
+	Requests     int
+	Bytes        int64
+	MostInFlight int
+}
+
+// NewDistant returns a model for the fault At.
+func NewDistant(seed uint64) *Distant { return &Distant{rng: rand.New(rand.NewPCG(seed, 0))} }
+
+// FirstByte draws the latency of a request.
+func (d *Distant) FirstByte() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch draw := d.rng.IntN(1000); {
+	case draw == 0:
+		return time.Second
+	case draw <= 10:
+		return 200 * time.Millisecond
+	}
+	return 20*time.Millisecond + time.Duration(d.rng.Int64N(int64(20*time.Millisecond)))
+}
+
+// TakeUsage returns the usage since its last call.
+func (d *Distant) TakeUsage() DistantUsage {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	usage := d.usage
+	d.usage = DistantUsage{MostInFlight: d.inFlight}
+	return usage
+}
+
+// serve waits for as long as a request takes.
+func (d *Distant) serve(ctx context.Context, bytes int64) error {
+	d.mu.Lock()
+	d.inFlight++
+	d.usage = DistantUsage{d.usage.Requests + 1, d.usage.Bytes + bytes, max(d.usage.MostInFlight, d.inFlight)}
+	d.mu.Unlock()
+	defer func() {
+		d.mu.Lock()
+		d.inFlight--
+		d.mu.Unlock()
+	}()
+	if err := retry.Sleep(ctx, d.FirstByte()); err != nil {
+		return err
+	}
+	for left := time.Duration(float64(bytes) / DistantBytesPerSecond * float64(time.Second)); left > 0; left -= linkStep {
+		watchdog.Progress(ctx)
+		if err := retry.Sleep(ctx, min(left, linkStep)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
