@@ -194,7 +194,8 @@ type seen struct {
 	assessed assessment
 	minRatio float64
 	begin    int64
-	forced   bool // before it was looked at
+	forced   bool      // before it was looked at
+	forcedAt time.Time // likewise
 }
 
 // look looks at all logs that nobody cleans. It holds no lock meanwhile: what is in the bucket may have to be loaded.
@@ -232,7 +233,7 @@ func (c *Cleaner) free(at *seen, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	job := c.job(at.target)
-	at.forced = job.forced
+	at.forced, at.forcedAt = job.forced, job.forcedAt
 	away := at.of != storage.LocalCopy && now.Before(c.away)
 	return !job.cleaning && !now.Before(job.rests) && !away
 }
@@ -258,7 +259,7 @@ func (c *Cleaner) pick(now time.Time) (best picked, found bool) {
 			continue
 		}
 		job.failure = nil
-		if at.forced && !at.assessed.HasWork() {
+		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
 			job.forced = at.assessed.Awaited && now.Sub(job.forcedAt) < awaitedFor
 			c.awaited = c.awaited || job.forced
 		}

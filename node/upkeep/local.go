@@ -29,6 +29,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 	if err := l.Err(); err != nil {
 		return compaction.LogState{}, err
 	}
+	highWatermark := l.HighWatermark() // before the last stable offset, which follows it
 	state := compaction.LogState{
 		LastStable: min(l.LastStableOffset(), l.FlushedOffset()), Cleaned: l.Cleaned(storage.LocalCopy),
 		CleanedElsewhere: l.partition.CleanedElsewhere(), Settings: cleanedBy(l.partition.Config()),
@@ -43,6 +44,8 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 		}
 	}
 	for _, segment := range segments {
+		// A follower learns with its next fetch that the last write is committed.
+		state.Awaited = state.Awaited || segment.Sealed && segment.EndOffset > highWatermark
 		last := segment.MaxTimestamp
 		if last < 0 {
 			last = segment.LastAppendedAt
