@@ -73,7 +73,11 @@ func TestARecoveryLeavesAGapIfALostReplicaWasNotInSync(t *testing.T) {
 		}
 		lost := c.batches("t", 0, 20, 20)
 		c.crash(loseAllUnsynced, 1, 2)
-		expectEqual(t, "newer checkpoint", c.recoverNode4(2).CheckpointAt, "")
+		report := c.recoverNode4(2)
+		expectEqual(t, "newer checkpoint", report.CheckpointAt, "")
+		if !strings.Contains(strings.Join(report.Warnings, " "), "may never have been committed") {
+			t.Errorf("the report does not doubt the survivor's last records: %q", report.Warnings)
+		}
 		if first := c.batches("t", 0, 40, 1)[0].Offset; first <= lost[19].Offset {
 			t.Errorf("a new record has offset %d, and a lost one had %d", first, lost[19].Offset)
 		}

@@ -1,6 +1,7 @@
 package readreplica
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -31,21 +32,28 @@ func (w *world) attachOrders(prefix string) (voter, survivor *host) {
 }
 
 // restoreOrdersAndRecover restores the topic into the voter, uploads the record b, and recovers the stopped survivor.
-func (w *world) restoreOrdersAndRecover(voter, survivor *host) {
+// It returns the offsets of b and of the next record.
+func (w *world) restoreOrdersAndRecover(voter, survivor *host) (uploaded, next int64) {
 	w.Helper()
 	old := w.source.Image().ClusterID
 	w.source.Stop()
 	w.Must(voter.attachments().Detach(w.Ctx(), old.Hex()), voter.restoreTopic(old, "orders"))
-	voter.start().Write("orders", 0, "b")
+	uploaded = voter.start().partition().Tier.Ceiling
+	voter.Write("orders", 0, "b")
 	settle()
-	w.Equal("the new record is uploaded", voter.partition().Tier.End > 1, true)
+	w.Equal("remote end", voter.partition().Tier.End, uploaded+1)
 	voter.Crash(machine.LoseNothing)
 	survivor.Settings = append(survivor.Settings, asOnlyVoter("2")...)
 	config, dependencies := survivor.Setup()
-	_, err := firn.Recover(w.Ctx(), config, dependencies, firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}})
+	options := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}
+	report, err := firn.Recover(w.Ctx(), config, dependencies, options)
 	w.Must(err)
+	if len(report.Gaps) != 1 || report.Gaps[0].Ceiling <= uploaded+1 {
+		w.Fatalf("the gaps after offset %d are %+v", uploaded, report.Gaps)
+	}
 	survivor.start()
 	settle()
+	return uploaded, report.Gaps[0].Ceiling
 }
 
 func TestMissedDetachIsRepeatedWithoutTheTopicThatWasRestoredFromTheSource(t *testing.T) {
@@ -54,14 +62,14 @@ func TestMissedDetachIsRepeatedWithoutTheTopicThatWasRestoredFromTheSource(t *te
 			run(t, func(w *world) {
 				voter, survivor := w.attachOrders(prefix)
 				survivor.Stop()
-				w.restoreOrdersAndRecover(voter, survivor)
+				uploaded, next := w.restoreOrdersAndRecover(voter, survivor)
 				survivor.Write("orders", 0, "c")
 				survivor.Commit("group", "orders", 0, 2)
 				settle()
 				w.Equal("attachments", len(survivor.Image().Attachments()), 0)
 				time.Sleep(20 * time.Minute)
 				w.Equal("topics", survivor.Topics(), "[orders]")
-				w.Equal("records", survivor.values("orders"), "a b c")
+				w.Equal("records", survivor.Read("orders"), fmt.Sprintf("0:a %d:b %d:c", uploaded, next))
 				w.Equal("offsets", survivor.Committed("group"), "[orders-0@2]")
 			})
 		})

@@ -123,8 +123,17 @@ func (c *recovery) setCeilings() error {
 	return nil
 }
 
-// warnOfUnproven names the topics that may have lost records, and whose offsets no ceiling is sure to protect.
+// warnOfUnproven names the topics that may have lost records, and whose offsets no ceiling is sure to protect. A
+// ceiling does not protect the offsets of a survivor's last records either: nothing shows whether they were committed.
 func (c *recovery) warnOfUnproven(protected map[kafka.TopicIDPartition]bool) {
+	for tp, isProtected := range protected {
+		if isProtected && c.logs[tp.ID][tp.Partition] != logGone {
+			c.report.warn("If the lost nodes ran longer than the surviving ones, the last records before a gap may never " +
+				"have been committed, and clients may have read other records at their offsets. In that case, move readers " +
+				"that do not check leader epochs back to a minute before the survivors stopped.")
+			break
+		}
+	}
 	var names []string
 	for topic := range c.image().Headings() {
 		for i, state := range c.logs[topic.ID] {
