@@ -1,21 +1,46 @@
 package heavy
 
-import "net"
+import (
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
 
 // Conn is a connection that is read and written in steps.
 func (b *Budget) Conn(conn net.Conn) net.Conn {
 	if b == nil {
 		return conn
 	}
-	return &steppedConn{Conn: conn, budget: b}
+	stepped := &steppedConn{Conn: conn, budget: b}
+	if socket, ok := conn.(syscall.Conn); ok {
+		stepped.socket, _ = socket.SyscallConn() // it fails only for a connection whose reads fail too
+	}
+	return stepped
 }
 
 type steppedConn struct {
 	net.Conn
 	budget *Budget
+	socket syscall.RawConn // nil for a connection in memory
 }
 
-func (c *steppedConn) Read(p []byte) (int, error) { return c.Conn.Read(p[:c.budget.Step(len(p))]) }
+// Read waits for data first and for its turn second while there is live traffic. In the other order, all connections
+// that became readable together would copy one step each ahead of a live request.
+func (c *steppedConn) Read(p []byte) (int, error) {
+	if c.socket != nil && len(p) > 0 && c.budget.Shared() && c.socket.Read(isReadable) != nil {
+		return c.Conn.Read(p) // it reports the deadline or the closed connection in the usual form
+	}
+	return c.Conn.Read(p[:c.budget.Step(len(p))])
+}
+
+// isReadable reports whether a read would return at once. Unlike a read with MSG_PEEK, it does not consume the socket's
+// pending error.
+func isReadable(socket uintptr) bool {
+	asked := [1]unix.PollFd{{Fd: int32(socket), Events: unix.POLLIN}}
+	ready, err := unix.Poll(asked[:], 0)
+	return ready > 0 || err != nil
+}
 
 func (c *steppedConn) Write(p []byte) (written int, err error) {
 	for step := range c.budget.Steps(p) {
