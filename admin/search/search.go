@@ -73,6 +73,7 @@ type Search struct {
 	notes    []string
 	noted    map[string]int // by format
 	walker   walker
+	scratch  heavy.Scratch // holds the chunk that read returned last
 }
 
 // Progress is what a search has done.
@@ -150,7 +151,7 @@ func (s *Search) count(chunk *Chunk) {
 }
 
 // read gives batches from the start of a span on. Where the log has lost offsets since the span was made, it makes the
-// span shorter; if nothing is left of it, there are no batches.
+// span shorter; if nothing is left of it, there are no batches. The batches are valid until the next read.
 func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, error) {
 	for began := (time.Time{}); span.Start < span.End; {
 		if err := s.pause(ctx); err != nil {
@@ -159,7 +160,7 @@ func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, err
 		if began.IsZero() { // the wait for the budget is not the partition's
 			began = time.Now()
 		}
-		chunk := s.Log.Fetch(ctx, []Span{*span}, s.Heavy.Step(maxBytes), fetchWait)[0]
+		chunk := s.Log.Fetch(heavy.WithScratch(ctx, &s.scratch), []Span{*span}, s.Heavy.Step(maxBytes), fetchWait)[0]
 		s.count(&chunk)
 		switch {
 		case errors.Is(chunk.Err, kafka.OffsetOutOfRange):

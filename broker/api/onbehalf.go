@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 )
@@ -94,18 +95,29 @@ func serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte,
 		return nil, fmt.Errorf("no response; the request may or may not have been applied: %w", kafka.RequestTimedOut)
 	}
 	defer response.Release()
-	frame := make([]byte, response.Size())
+	frame := heavy.Memory(ctx, int(response.Size()))
 	rest := frame
 	for _, chunk := range response.Chunks() {
-		copy(rest, chunk.Bytes)
-		if size := chunk.Region.Size(); size > 0 {
-			if n, err := chunk.Region.ReadAt(rest[:size], 0); int64(n) < size {
-				return nil, fmt.Errorf("read records: %w", err)
-			}
+		if err := copyChunk(rest[:chunk.Size()], chunk); err != nil {
+			return nil, err
 		}
 		rest = rest[chunk.Size():]
 	}
 	return frame, nil
+}
+
+// copyChunk fills dst with a chunk of the same size, in steps if that is background work.
+func copyChunk(dst []byte, chunk wire.Chunk) error {
+	at := 0
+	for step := range chunk.Heavy.Steps(dst) {
+		if len(chunk.Bytes) > 0 {
+			copy(step, chunk.Bytes[at:])
+		} else if n, err := chunk.Region.ReadAt(step, int64(at)); n < len(step) {
+			return fmt.Errorf("read records: %w", err)
+		}
+		at += len(step)
+	}
+	return nil
 }
 
 // dispatch rejects a Produce request over its quota before the append. A client's connection is paused instead, but an

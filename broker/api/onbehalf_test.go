@@ -1,14 +1,19 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 )
@@ -66,4 +71,23 @@ func TestF186AnHTTPProducerThatDoesNotWaitIsRejectedBeforeTheAppend(t *testing.T
 			}
 		}
 	})
+}
+
+func TestAResponseIsCopiedInStepsIntoTheCallersMemory(t *testing.T) {
+	records := make([]byte, 3<<20+5)
+	rand.NewChaCha8([32]byte{}).Read(records)
+	machine, turns := heavy.InMemory(), 0
+	machine.GiveWay = func() time.Duration { turns++; return 0 }
+	budget := heavy.New(machine)
+	history := func(context.Context, *wire.Request) wire.Reply {
+		response := wire.NewResponse()
+		response.AppendChunk(wire.Chunk{Bytes: records, Heavy: budget})
+		return wire.Reply{Response: response}
+	}
+	ctx := heavy.WithScratch(t.Context(), &heavy.Scratch{})
+	req := &wire.Request{Key: wire.KeyFetch, Version: 13, Conn: &wire.Conn{}}
+	first, second := must(serveWhole(ctx, req, history)), must(serveWhole(ctx, req, history))
+	if !bytes.Equal(second, records) || &first[0] != &second[0] || turns == 0 {
+		t.Errorf("same bytes: %t, same memory: %t, turns: %d", bytes.Equal(second, records), &first[0] == &second[0], turns)
+	}
 }
