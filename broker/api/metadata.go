@@ -27,6 +27,10 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	c, conn, failed := h.caller(req), req.Conn, map[string]int16{}
 	missing := h.missingTopics(c, request, failed)
+	if len(missing.Topics) == 0 && conn.Queued != nil && conn.Queued() {
+		// A Produce request ahead of this one may be waiting for the very failover that the client asks about.
+		return later(req, func(context.Context) kmsg.Response { return h.metadataResponse(c, request, conn, failed) })
+	}
 	if len(missing.Topics) == 0 {
 		return now(req, h.metadataResponse(c, request, conn, failed))
 	}

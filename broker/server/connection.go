@@ -79,6 +79,7 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 		Context:  ctx,
 		Draining: s.draining,
 		SendHeld: func() { _ = c.sendUnsent() }, // a connection that fails is found out at its next use
+		Queued:   func() bool { return c.owed.Load() > 0 },
 	}
 	c.metrics = s.metrics.listener(listenerName)
 	c.frames = frameReader{connection: c, lastRead: time.Now()}
