@@ -68,6 +68,7 @@ func (n *Node) follow() {
 		n.partitions.quotas.Apply,
 		n.partitions.rebalancer.Apply,
 		n.partitions.eraser.Apply,
+		n.front.handlers.Apply,
 		n.front.metrics.Apply,
 		n.front.tables.Apply,
 		n.partitions.catchUp.Apply,

@@ -110,6 +110,7 @@ type Handlers struct {
 	joiner   TransactionJoiner // nil without a coordinator
 	calls    fetchCalls
 	internal internalTopics
+	lost     lostBrokers
 	routes   map[int16]route
 	carried  map[int16]route // for other brokers
 

@@ -32,6 +32,9 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	if resp.ErrorCode = int16(h.checkDestination(request)); resp.ErrorCode != 0 {
 		return now(req, resp)
 	}
+	if isLibrdkafka(request.ClientSoftwareName) {
+		req.Conn.Librdkafka.Store(true)
+	}
 	h.tellFeatures(resp, req.Version)
 	resp.ApiKeys = advertised(h.level())
 	return now(req, resp)

@@ -55,7 +55,7 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 ) *kmsg.MetadataResponse {
 	img := h.leaders(conn)
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = h.brokers(img.AliveBrokers(), conn)
+	resp.Brokers = h.brokers(h.listedBrokers(img, request, conn), conn)
 	clusterID := img.ClusterID.String()
 	resp.ClusterID = &clusterID
 	resp.ControllerID = int32(h.controllerFor(img, conn))

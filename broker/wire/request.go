@@ -44,6 +44,8 @@ type Conn struct {
 	Rights, Quotas atomic.Value
 	// Rejected says that records of this client were rejected because the broker is cut off from its cluster.
 	Rejected atomic.Bool
+	// Librdkafka says that the client has named that library as its software.
+	Librdkafka atomic.Bool
 	// Misdirected are the latest requests, if all their partitions are led by other brokers; else nil.
 	Misdirected atomic.Pointer[Streak]
 
