@@ -53,9 +53,10 @@ type S3 struct {
 	credentials *credentialCache
 	config      S3Config
 	retrier     *Retrier
-	checksums   atomic.Bool // declare them
-	conditional atomic.Bool // If-None-Match works
-	oneByOne    atomic.Bool // it refuses to delete several objects with one request
+	checksums   atomic.Bool  // declare them
+	conditional atomic.Bool  // If-None-Match works
+	oneByOne    atomic.Bool  // it refuses to delete several objects with one request
+	sending     atomic.Int32 // multipart uploads that are sending their parts
 
 	// How objects are cut; the constants of the same names.
 	maxSinglePutBytes int64

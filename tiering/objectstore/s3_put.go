@@ -18,8 +18,10 @@ const (
 	maxSinglePutBytes = 64 << 20
 	// partBytes is the part of a larger object: what servers take in one chunk, and past which nothing gets faster.
 	partBytes = 16 << 20
-	// partsInFlight fills a local network; more costs memory only.
-	partsInFlight = 4
+	// sharedPartsInFlight is divided by the number of multipart uploads when one starts, and it gets at least
+	// minPartsInFlight. A single upload then fills the link to a distant store, and ten stay below MaxRequests.
+	sharedPartsInFlight = 16
+	minPartsInFlight    = 4
 	// maxParts is S3's own bound; larger objects get larger parts.
 	maxParts = 10_000
 	// abortTimeout is how long giving up an upload may take. What it leaves is aborted later, as stale.
@@ -94,13 +96,14 @@ func (u *upload) create(ctx context.Context, class string) error {
 	})
 }
 
-// sendParts reads the body once in order for the checksums, while up to partsInFlight earlier parts are being sent.
+// sendParts reads the body once in order for the checksums, while earlier parts are being sent.
 func (u *upload) sendParts(ctx context.Context) ([]uploadedPart, uint32, error) {
 	size := max(u.s.partBytes, (u.size+maxParts-1)/maxParts)
 	parts := make([]uploadedPart, (u.size+size-1)/size)
 	whole := uint32(0)
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(partsInFlight)
+	group.SetLimit(max(minPartsInFlight, sharedPartsInFlight/int(u.s.sending.Add(1))))
+	defer u.s.sending.Add(-1)
 	for i := range parts {
 		position := int64(i) * size
 		length := min(size, u.size-position)
