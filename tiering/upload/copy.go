@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -14,13 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/manifest"
 )
-
-// maxAhead is how many segments of one partition are copied at a time. Small segments over a slow store wait for round
-// trips, not for bandwidth; more than a few would only take the slots from other partitions.
-const maxAhead = 4
 
 var (
 	// errMoved: the remote end is not where the upload begins.
@@ -33,41 +26,10 @@ var (
 	errLacksEpochs = errors.New("the leader epochs of the remote segments have not been read yet")
 )
 
-// uploaded is an object in the bucket. Its id stays reserved until the lease is released.
-type uploaded struct {
-	entry command.SegmentEntry
-	lease *lease.Lease
-}
-
-// flight is one segment on its way into the bucket.
-type flight struct {
-	job  Job
-	done chan struct{} // closed when the fields below are set
-	uploaded
-	err error
-}
-
 // copySegments copies what there is to copy: several segments at a time, committed strictly in order.
 func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.TierState) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	var flights []*flight
-	defer func() {
-		cancel()
-		running.Wait()
-		for _, f := range flights {
-			f.lease.Release()
-		}
-	}()
-	launch := func(job Job, waiting int) *flight {
-		f := &flight{job: job, done: make(chan struct{})}
-		random := rand.New(rand.NewPCG(t.random.Uint64(), t.random.Uint64()))
-		running.Go(func() {
-			defer close(f.done)
-			f.uploaded, f.err = t.upload(ctx, log, job, waiting, newBackoff(random))
-		})
-		return f
-	}
+	p := t.newPipeline(ctx, log)
+	defer p.close()
 	for {
 		var err error
 		if tier, err = t.sealDue(ctx, log, tier); err != nil {
@@ -76,52 +38,51 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 		if err = t.dropCorrupt(ctx, log, tier); err != nil {
 			return err
 		}
-		end := tier.End
-		if len(flights) > 0 {
-			end = flights[len(flights)-1].job.EndOffset
-		}
-		jobs, err := t.plan(log, end)
-		if err != nil && len(flights) == 0 {
+		if err = t.fill(p, tier.End); err != nil || len(p.flights) == 0 {
 			return err
 		}
-		for i := 0; i < len(jobs) && len(flights) < maxAhead; i++ {
-			flights = append(flights, launch(jobs[i], len(jobs)-i))
-		}
-		if len(flights) == 0 {
-			return nil
-		}
-		first := flights[0]
-		if err := first.wait(ctx); err != nil {
+		object, err := p.oldest()
+		if err != nil {
 			return err
 		}
-		tier, err = t.commit(ctx, log, tier, first.entry)
-		first.lease.Release()
+		tier, err = t.commit(ctx, log, tier, object.entry)
 		switch {
 		case errors.Is(err, errLapsed):
-			t.failed(first.job.BaseOffset, err)
-			flights[0] = launch(first.job, len(flights))
+			t.failed(object.entry.BaseOffset, err)
+			p.repeatOldest(p.flights[0].job)
 			continue
 		case err != nil:
 			return err
 		}
-		t.committed(first.entry)
-		flights = flights[1:]
+		p.removeOldest()
+		object.lease.Release()
+		t.committed(object.entry)
 	}
 }
 
-func (f *flight) wait(ctx context.Context) error {
-	select {
-	case <-f.done:
-		return f.err
-	case <-ctx.Done():
-		return ctx.Err()
+// fill starts the uploads that the pipeline has room for. An error of the plan counts only once it is empty.
+func (t *Task) fill(p *pipeline, end int64) error {
+	if p.waitsForCommits() { // a plan reads the whole backlog, which is too much for each commit
+		return nil
 	}
+	if len(p.flights) > 0 {
+		end = p.flights[len(p.flights)-1].job.EndOffset
+	}
+	jobs, err := t.plan(p.log, end)
+	if err != nil && len(p.flights) == 0 {
+		return err
+	}
+	for i := 0; i < len(jobs) && p.awaitRoom(jobs[i]) && !t.isPaused(p.log); i++ {
+		p.add(jobs[i], len(jobs)-i)
+	}
+	return nil
 }
+
+func (t *Task) isPaused(log *storage.Log) bool { return t.settings.Load().Paused || log.UploadsHeld() }
 
 // plan lists what may be copied from an offset on, and remembers what waits for the high watermark.
 func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
-	settings := t.settings.Load()
-	if settings.Paused || log.UploadsHeld() {
+	if t.isPaused(log) {
 		return nil, nil
 	}
 	state := UploadState{Segments: log.Segments(), RemoteEnd: from, Now: t.options.Now().UnixMilli()}
@@ -133,7 +94,7 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	}
 	refusal := t.maySalvage()
 	state.Salvage = refusal == nil
-	jobs, err := Plan(state, settings.Hold)
+	jobs, err := Plan(state, t.settings.Load().Hold)
 	if err == nil && refusal != nil {
 		err = blockedBy(state.Segments, from, refusal)
 	}
@@ -156,11 +117,14 @@ func firstSealed(segments []storage.SegmentInfo, from int64) int64 {
 	return 0
 }
 
-// upload puts a segment into the bucket, however often it has to be tried, each time under an id of its own.
-func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff) (uploaded, error) {
+// upload puts a segment into the bucket, however often it has to be tried, each time under an id of its own. Each
+// attempt calls admitted once it may start.
+func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff, admitted func()) (
+	uploaded, error,
+) {
 	for {
 		begun := time.Now()
-		object, err := t.uploadOnce(ctx, log, job, waiting)
+		object, err := t.uploadOnce(ctx, log, job, waiting, admitted)
 		switch {
 		case err == nil:
 			t.uploader.metrics.seconds.Observe(time.Since(begun).Seconds())
@@ -181,11 +145,14 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 }
 
 // uploadOnce makes one attempt. The object is made anew each time, as it names its upload.
-func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waiting int) (uploaded, error) {
+func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waiting int, admitted func()) (
+	uploaded, error,
+) {
 	free, err := t.uploader.acquire(ctx, job)
 	if err != nil {
 		return uploaded{}, err
 	}
+	admitted()
 	var id kafka.UUID
 	if err = t.uploader.probe(ctx); err == nil {
 		id, err = t.reserved.take(ctx, job.BaseOffset, waiting)

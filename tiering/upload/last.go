@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sort"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -66,18 +67,28 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 		from = log.EndOffset()
 		t.packing.planned(from) // what still waits after behindAfter is not packed
 	}
+	p := t.newPipeline(ctx, log)
+	defer p.close()
+	// The other segments are uploaded one by one. A restore could otherwise continue one replica's version of them with
+	// another's.
+	common := sort.Search(len(jobs), func(i int) bool { return jobs[i].EndOffset > stable || jobs[i].EndOffset >= from })
 	for i, job := range jobs {
-		object, err := t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
+		for next := i + len(p.flights); next == i || next < common && p.awaitRoom(jobs[next]); next++ {
+			p.add(jobs[next], len(jobs)-next)
+		}
+		object, err := p.oldest()
 		if errors.As(err, new(*damagedError)) && !job.Corrupt && t.maySalvage() == nil {
 			job.Corrupt = true // the next attempt opens the log again, and would not know that
-			object, err = t.upload(ctx, log, job, len(jobs)-i, newBackoff(random))
+			p.repeatOldest(job)
+			object, err = p.oldest()
 		}
 		if err != nil {
 			return err
 		}
+		p.removeOldest()
 		defer object.lease.Release() // some objects are committed only with the last one
 		commit.Entries, commit.EndEpoch = append(commit.Entries, object.entry), log.EpochAt(job.EndOffset-1)
-		if job.EndOffset <= stable && job.EndOffset < from {
+		if i < common {
 			if err := t.commitLast(ctx, commit); err != nil {
 				return err
 			}

@@ -20,33 +20,33 @@ func TestTheSegmentFurthestBehindGoesFirst(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		must(q.enter(t.Context(), 0))
+		must(q.enter(t.Context(), 0, 1))
 		var order []int64
 		for _, since := range []int64{900, 300, 500, 100, 700, 200} {
 			go func() {
-				must(q.enter(t.Context(), since))
+				must(q.enter(t.Context(), since, 1))
 				order = append(order, since)
 			}()
 			synctest.Wait() // they come in this order
 		}
 		ctx, giveUp := context.WithCancel(t.Context())
 		gone := make(chan error, 1)
-		go func() { gone <- q.enter(ctx, 0) }()
+		go func() { gone <- q.enter(ctx, 0, 1) }()
 		synctest.Wait()
 		giveUp()
 		if err := <-gone; !errors.Is(err, context.Canceled) {
 			t.Errorf("who gave up: %v", err)
 		}
 		for range 6 {
-			q.leave()
+			q.leave(1)
 			synctest.Wait()
 		}
 		// The fourth is the one that came first.
 		if want := []int64{100, 200, 300, 900, 500, 700}; !slices.Equal(order, want) {
 			t.Errorf("the order is %v, want %v", order, want)
 		}
-		q.leave()
-		if q.inside != 0 || len(q.waiting) != 0 {
+		q.leave(1)
+		if q.inside != 0 || q.weight != 0 || len(q.waiting) != 0 {
 			t.Errorf("%d inside, %d waiting", q.inside, len(q.waiting))
 		}
 	})
@@ -56,18 +56,60 @@ func TestAWiderQueueLetsMoreIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, in := &queue{}, make(chan error, 5)
 		for range 5 {
-			go func() { in <- q.enter(t.Context(), 1) }()
+			go func() { in <- q.enter(t.Context(), 1, 1) }()
 		}
 		synctest.Wait()
 		for width, want := range []int{0, 1, 2, 2} {
-			q.setWidth(min(width, 2))
+			q.setLimits(min(width, 2), 0)
 			if synctest.Wait(); len(in) != want {
 				t.Errorf("%d are in with a width of %d", len(in), width)
 			}
 		}
-		q.setWidth(9)
+		q.setLimits(9, 0)
 		synctest.Wait()
 	})
+}
+
+func TestSmallUploadsDoNotOvertakeALargeOneThatWaitsForRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, in := &queue{width: 9, room: 10}, make(chan error, 4)
+		enter := func(ctx context.Context, since, weight int64) {
+			go func() { in <- q.enter(ctx, since, weight) }()
+			synctest.Wait()
+		}
+		large, giveUp := context.WithCancel(t.Context())
+		enter(t.Context(), 1, 4)
+		enter(t.Context(), 2, 4)
+		enter(large, 3, 8)
+		enter(t.Context(), 4, 1)
+		q.leave(4)
+		if synctest.Wait(); len(in) != 2 {
+			t.Errorf("%d have entered, want 2", len(in))
+		}
+		giveUp()
+		if synctest.Wait(); q.inside != 2 || q.weight != 5 {
+			t.Errorf("%d are inside with a weight of %d, want 2 and 5", q.inside, q.weight)
+		}
+	})
+}
+
+func TestHowManySegmentsMayBeAhead(t *testing.T) {
+	for _, test := range []struct {
+		bytes  int64
+		renews bool
+		want   int
+	}{
+		{1 << 30, true, 4}, {64 << 20, true, 8}, {16 << 20, true, 8}, {256 << 10, true, 32}, {15_000, true, 256},
+		{16 << 20, false, 4}, {15_000, false, 256},
+	} {
+		got := 0
+		for fitsAhead(got+1, int64(got+1)*test.bytes, test.renews) {
+			got++
+		}
+		if got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
+	}
 }
 
 func TestWhenASegmentIsSealedForItsAge(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 const (
 	// failuresBeforeProbing is how many uploads of a broker may fail in a row before the bucket is taken to be down: two
-	// attempts for each segment that one partition uploads at a time.
-	failuresBeforeProbing = 2 * maxAhead
+	// attempts for each segment that a failing partition uploads at a time.
+	failuresBeforeProbing = 2 * minAhead
 	// probeTimeout is the deadline of one small request to an object store.
 	probeTimeout = 30 * time.Second
 )

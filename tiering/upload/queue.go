@@ -12,27 +12,30 @@ import (
 type queue struct {
 	mu      sync.Mutex // guards the fields below
 	width   int
+	room    int64 // limits weight; 0 does not
 	inside  int
+	weight  int64    // the sum of those inside
 	turns   int      // how many slots have been given to waiters
 	waiting []waiter // in the order they came
 }
 
 type waiter struct {
-	since int64         // when the segment's oldest record was appended, in Unix ms; −1 unknown, which is long ago
-	turn  chan struct{} // closed when the slot is theirs
+	since  int64 // when the segment's oldest record was appended, in Unix ms; −1 unknown, which is long ago
+	weight int64
+	turn   chan struct{} // closed when the slot is theirs
 }
 
 const fairTurn = 4
 
 // enter waits for a slot. Its error is that of ctx.
-func (q *queue) enter(ctx context.Context, since int64) error {
+func (q *queue) enter(ctx context.Context, since, weight int64) error {
 	q.mu.Lock()
-	if q.inside < q.width && len(q.waiting) == 0 {
-		q.inside++
+	if q.inside < q.width && q.fits(weight) && len(q.waiting) == 0 {
+		q.inside, q.weight = q.inside+1, q.weight+weight
 		q.mu.Unlock()
 		return nil
 	}
-	w := waiter{since: since, turn: make(chan struct{})}
+	w := waiter{since: since, weight: weight, turn: make(chan struct{})}
 	q.waiting = append(q.waiting, w)
 	q.mu.Unlock()
 	select {
@@ -51,35 +54,41 @@ func (q *queue) giveUp(w waiter) {
 	at := slices.IndexFunc(q.waiting, func(other waiter) bool { return other.turn == w.turn })
 	if at >= 0 {
 		q.waiting = slices.Delete(q.waiting, at, at+1)
-		return
+	} else {
+		q.inside, q.weight = q.inside-1, q.weight-w.weight
 	}
-	q.inside--
 	q.admit()
 }
 
-func (q *queue) leave() {
+func (q *queue) leave(weight int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.inside--
+	q.inside, q.weight = q.inside-1, q.weight-weight
 	q.admit()
 }
 
-// setWidth changes how many slots there are. Who has one keeps it.
-func (q *queue) setWidth(width int) {
+// setLimits changes how many slots there are, and their total weight. Who has one keeps it.
+func (q *queue) setLimits(width int, room int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.width = width
+	q.width, q.room = width, room
 	q.admit()
 }
 
-// admit gives free slots away. It needs mu.
+// fits needs mu.
+func (q *queue) fits(weight int64) bool { return q.room == 0 || q.weight+weight <= q.room }
+
+// admit gives free slots away. A waiter that does not fit keeps its turn, or small ones would starve it. It needs mu.
 func (q *queue) admit() {
 	for q.inside < q.width && len(q.waiting) > 0 {
-		q.turns++
-		at := nextTurn(q.waiting, q.turns)
-		close(q.waiting[at].turn)
+		at := nextTurn(q.waiting, q.turns+1)
+		next := q.waiting[at]
+		if !q.fits(next.weight) {
+			return
+		}
+		close(next.turn)
 		q.waiting = slices.Delete(q.waiting, at, at+1)
-		q.inside++
+		q.turns, q.inside, q.weight = q.turns+1, q.inside+1, q.weight+next.weight
 	}
 }
 

@@ -92,10 +92,17 @@ type Options struct {
 
 // Limits bound what all tasks of a broker do together; they may change while they work.
 type Limits struct {
-	Concurrency    int           // uploads at a time
+	Concurrency    int           // uploads at a time; 0 is largeUploads, or more if they are small
 	BytesPerSecond int64         // of all uploads, on average; 0 is no limit
 	RollAfter      time.Duration // for which a record may wait in an open segment before that is sealed; 0 is for ever
 }
+
+// Without Limits.Concurrency, up to objectstore.MaxRequests uploads run at a time, as long as they weigh no more than
+// largeUploads large ones. An upload weighs its size up to one chunk, as do its buffers for packing.
+const (
+	largeUploads = 10
+	maxWeight    = segment.DefaultChunkBytes
+)
 
 // Uploader makes the tasks of a broker and bounds what they do together.
 type Uploader struct {
@@ -142,6 +149,9 @@ var errStuck = errors.New("the object store has not responded long after the dea
 // stuckAfter is how long a put may take to notice that its deadline is over.
 const stuckAfter = 10 * time.Second
 
+// flow is the key with which all segment uploads share the object store with other work.
+type flow struct{}
+
 // source is a segment on its way: what is put, and what gives back the segment and the slot.
 type source struct {
 	object  *segment.Object
@@ -155,7 +165,7 @@ type source struct {
 func (u *Uploader) put(ctx context.Context, s source) error {
 	key := s.object.Tail.Key().String()
 	watch := newWatch(u.options.Logger, key, s.object.Size())
-	ctx, cancel := watchdog.WithTimeout(ctx, u.options.Deadline)
+	ctx, cancel := watchdog.WithTimeout(objectstore.WithFlow(ctx, flow{}), u.options.Deadline)
 	defer cancel()
 	s.options.Sent = func(n int64) {
 		watch.sent.Add(n)
@@ -205,22 +215,27 @@ func (u *Uploader) discard(key string) {
 
 // acquire waits for a slot, and until the segment's bytes may go.
 func (u *Uploader) acquire(ctx context.Context, job Job) (free func(), err error) {
-	if err := u.slots.enter(ctx, job.Appended.First); err != nil {
+	weight := min(job.Bytes, maxWeight)
+	if err := u.slots.enter(ctx, job.Appended.First, weight); err != nil {
 		return nil, err
 	}
 	waited, err := u.budget.Spend(ctx, job.Bytes)
 	u.metrics.throttled.Add(waited.Seconds())
 	if err != nil {
-		u.slots.leave()
+		u.slots.leave(weight)
 		return nil, err
 	}
 	u.metrics.inFlight.Inc()
-	return func() { u.metrics.inFlight.Dec(); u.slots.leave() }, nil
+	return func() { u.metrics.inFlight.Dec(); u.slots.leave(weight) }, nil
 }
 
 // SetLimits changes the limits. Uploads under way go on.
 func (u *Uploader) SetLimits(limits Limits) {
-	u.slots.setWidth(max(limits.Concurrency, 1))
+	if limits.Concurrency > 0 {
+		u.slots.setLimits(limits.Concurrency, 0)
+	} else {
+		u.slots.setLimits(objectstore.MaxRequests, largeUploads*maxWeight)
+	}
 	u.budget.SetRate(float64(limits.BytesPerSecond))
 	u.rollAfter.Store(int64(limits.RollAfter))
 }

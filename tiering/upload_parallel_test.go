@@ -1,0 +1,166 @@
+package tiering_test
+
+import (
+	"context"
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// putDelay is long beside the time that anything else takes, so that elapsed time counts round trips.
+const putDelay = 10 * time.Second
+
+// slowPuts is a bucket whose Put takes putDelay. It records how many were in flight at most, and their flows.
+type slowPuts struct {
+	objectstore.Bucket
+
+	mu             sync.Mutex // guards the fields below
+	inFlight, most int
+	flows          map[any]int
+}
+
+func (s *slowPuts) Put(ctx context.Context, key string, body io.ReaderAt, size int64, o objectstore.PutOptions) error {
+	s.mu.Lock()
+	s.inFlight++
+	s.most = max(s.most, s.inFlight)
+	s.flows[objectstore.FlowOf(ctx)]++
+	s.mu.Unlock()
+	time.Sleep(putDelay)
+	s.mu.Lock()
+	s.inFlight--
+	s.mu.Unlock()
+	return s.Bucket.Put(ctx, key, body, size, o)
+}
+
+func (s *slowPuts) usage() (most, flows, withoutFlow int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.most, len(s.flows), s.flows[nil]
+}
+
+// backlog is a topic whose segments have one record each.
+type backlog struct{ partitions, segments, recordBytes int }
+
+var backlogTopic = kafka.TopicID{0x71}
+
+func withSlowPuts(t *testing.T, concurrency int) (*broker, *slowPuts) {
+	s, puts := usual(), &slowPuts{flows: map[any]int{}}
+	s.level, s.config.Uploads.Concurrency, s.topic["firn.remote.pack"] = command.Level9, concurrency, "false"
+	s.bucket = func(bucket objectstore.Bucket) objectstore.Bucket {
+		puts.Bucket = bucket
+		return puts
+	}
+	return start(t, newDisks(t), s), puts
+}
+
+func pauseBacklog(value string) command.AlterConfigs {
+	change := pause(value)
+	change.Name = "backlog"
+	return change
+}
+
+// write creates the topic with its uploads paused.
+func (l backlog) write(b *broker) {
+	b.createTopic(backlogTopic, "backlog", l.partitions)
+	b.propose(pauseBacklog("true"))
+	b.settle()
+	builder := record.NewBuilder(record.PlainProducer())
+	builder.Append(0, nil, make([]byte, l.recordBytes))
+	batch := builder.Build()
+	for i := range l.partitions {
+		log := get[*storage.Log](b.t)(b.logs.Log(kafka.TopicPartition{Topic: "backlog", Partition: int32(i)}))
+		for range l.segments {
+			must(b.t, appendTo(log, batch))
+			must(b.t, log.Roll())
+		}
+	}
+	b.sleep(time.Second)
+}
+
+func (l backlog) committed(b *broker) (segments int) {
+	for i := range l.partitions {
+		partition, _ := b.meta.Image().PartitionByID(kafka.TopicIDPartition{ID: backlogTopic, Partition: int32(i)})
+		segments += int(partition.Tier.Segments)
+	}
+	return segments
+}
+
+func TestABacklogIsUploadedInFewRoundTrips(t *testing.T) {
+	for name, test := range map[string]struct {
+		backlog
+		concurrency, inFlight, roundTrips int
+	}{
+		"small segments of one partition":   {backlog{1, 120, 15_000}, 0, 64, 2},
+		"small segments of many partitions": {backlog{40, 3, 15_000}, 0, 64, 2},
+		"large segments of one partition":   {backlog{1, 16, 1 << 20}, 0, 8, 2},
+		"large segments of many partitions": {backlog{5, 4, 1 << 20}, 0, 10, 2},
+		"small segments with a set limit":   {backlog{1, 20, 15_000}, 10, 10, 2},
+		"large segments with a set limit":   {backlog{4, 4, 1 << 20}, 16, 16, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b, puts := withSlowPuts(t, test.concurrency)
+				test.write(b)
+				b.propose(pauseBacklog("false"))
+				b.sleep(time.Duration(test.roundTrips)*putDelay + putDelay/2)
+				if got, want := test.committed(b), test.partitions*test.segments; got != want {
+					t.Errorf("%d of %d segments are committed after %d round trips", got, want, test.roundTrips)
+				}
+				if most, flows, without := puts.usage(); most != test.inFlight || flows != 1 || without != 0 {
+					t.Errorf("%d uploads at a time, want %d; %d flows, %d uploads without one", most, test.inFlight, flows, without)
+				}
+				b.close()
+			})
+		})
+	}
+}
+
+// The segment with the log end is uploaded alone, after the others are committed.
+func TestTheBacklogOfADeletedTopicIsUploadedInFewRoundTrips(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, puts := withSlowPuts(t, 0)
+		backlog{1, 41, 100}.write(b)
+		b.propose(command.DeleteTopic{ID: backlogTopic, DeletedAt: 1, MinWaitMs: 1 << 30, MaxWaitMs: 1 << 30})
+		b.sleep(2*putDelay + putDelay/2)
+		deleted, _ := b.meta.Image().Deleted(backlogTopic)
+		if tier := deleted.Topic.Partitions[0].Tier; !deleted.Uploads[0].Done || tier.End != 41 {
+			t.Errorf("after two round trips, the last upload is %+v at offset %d", deleted.Uploads[0], tier.End)
+		}
+		if most, _, _ := puts.usage(); most != 40 {
+			t.Errorf("%d uploads at a time, want 40", most)
+		}
+		b.close()
+	})
+}
+
+// While the oldest segment is missing, later objects exist but are not part of the log.
+func TestUploadsAheadOfASlowOneAreCommittedAfterIt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := usual()
+		s.level, s.config.Uploads.Concurrency = command.Level9, 0
+		b := start(t, newDisks(t), s)
+		sealed(b, 30)
+		b.bucket.SetRules(objectstore.Rule{
+			When: objectstore.KeyContains("/seg/00000000000000000000-"), Then: objectstore.Delay(putDelay),
+		})
+		b.propose(pause("false"))
+		b.sleep(putDelay / 2)
+		if stored, committed := len(b.keys()), b.tierState().Segments; stored != 29 || committed != 0 {
+			t.Errorf("%d objects are stored and %d committed, want 29 and 0", stored, committed)
+		}
+		b.propose(bump) // abandons them all
+		b.sleep(time.Hour)
+		if got := b.tierState(); got.Segments != 30 {
+			t.Errorf("%+v, %q", got, b.failures())
+		}
+		checkBucket(b)
+		b.close()
+	})
+}
