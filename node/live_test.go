@@ -264,7 +264,7 @@ func TestBrokerSettingsChangeWhileTheNodeRunsAndStayAfterIt(t *testing.T) {
 	}
 	for _, when := range []string{"at once", "after a restart"} {
 		live := node.base.Live()
-		if live.Tier.FetchMaxWait != 700*time.Millisecond || live.Tier.FetchConcurrency != 8 || live.Tier.UploadConcurrency != 10 ||
+		if live.Tier.FetchMaxWait != 700*time.Millisecond || live.Tier.FetchConcurrency != 8 || live.Tier.UploadConcurrency != 0 ||
 			live.Log.ProducerIDExpiration != 24*time.Hour || live.Tier.ListOffsetsTimeout != 30*time.Second {
 			t.Errorf("%s: %+v", when, live)
 		}

@@ -23,7 +23,7 @@ type ParkedLogs interface {
 }
 
 const (
-	// lastUploadsAtOnce bounds the parked logs that are open. Uploads have their own, lower limit.
+	// lastUploadsAtOnce bounds the parked logs that are open. Uploads have their own limit.
 	lastUploadsAtOnce = 64
 	// unsureWait is how long a broker whose log may lack records waits for a replica that is down.
 	unsureWait = 30 * time.Second

@@ -11,7 +11,8 @@ func brokerRemoteRows() []row {
 		{"remote.log.index.file.cache.total.size.bytes", Long, "1073741824", ClusterWide, atLeast(1), NoEffect, ""},
 		{"remote.log.index.file.cache.ttl.ms", Long, "900000", ReadOnly, atLeast(-1), NoEffect, ""},
 		{"remote.log.manager.copier.thread.pool.size", Int, "10", ClusterWide, atLeast(1), Acts,
-			"Maximum number of concurrent segment uploads."},
+			"Maximum number of concurrent segment uploads. Unless it is set, up to 64 segments smaller than 1 MiB are " +
+				"uploaded at a time."},
 		{"remote.log.manager.copy.max.bytes.per.second", Long, "9223372036854775807", ClusterWide, atLeast(1), Acts,
 			"Maximum average upload rate in bytes per second. Each segment is uploaded at full speed, and the next one waits " +
 				"until the average is back at the limit."},

@@ -241,7 +241,8 @@ type TierConfig struct {
 	// TaskInterval is the time between two looks at what to copy and to remove (remote.log.manager.task.interval.ms,
 	// 30 s). A segment that is sealed is looked at at once.
 	TaskInterval time.Duration
-	// UploadConcurrency is how many segments are copied at a time (remote.log.manager.copier.thread.pool.size, 10).
+	// UploadConcurrency is how many segments are copied at a time (remote.log.manager.copier.thread.pool.size). It is 0
+	// unless it was set, and the number then depends on their size.
 	UploadConcurrency int
 	// UploadBytesPerSecond bounds what is copied, on average (remote.log.manager.copy.max.bytes.per.second); 0 does not.
 	UploadBytesPerSecond int64

@@ -52,6 +52,9 @@ func (r *reader) config() Config {
 	r.lookup("config.providers") // has acted on the values
 	r.lookup("broker.id")        // the same as node.id, or the settings were refused
 	r.http(&cfg)
+	if _, explicit := r.settings.Lookup("remote.log.manager.copier.thread.pool.size"); !explicit {
+		cfg.Tier.UploadConcurrency = 0
+	}
 	return cfg
 }
 
