@@ -114,7 +114,8 @@ func TestABacklogIsUploadedInFewRoundTrips(t *testing.T) {
 					t.Errorf("%d of %d segments are committed after %d round trips", got, want, test.roundTrips)
 				}
 				if most, flows, without := puts.usage(); most != test.inFlight || flows != 1 || without != 0 {
-					t.Errorf("%d uploads at a time, want %d; %d flows, %d uploads without one", most, test.inFlight, flows, without)
+					t.Errorf("%d uploads at a time, want %d; %d flows, %d uploads without one",
+						most, test.inFlight, flows, without)
 				}
 				b.close()
 			})
