@@ -311,7 +311,7 @@ bench: $(BIN)/tools/benchstat ## run the hot path benchmarks and compare with a 
 .PHONY: bench-kafka
 bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
 bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)
-bench-kafka: $(if $(findstring failover,$(ROWS))$(filter all,$(ROWS)),python)
+bench-kafka: $(if $(findstring failover,$(ROWS))$(findstring s3-,$(ROWS))$(filter all goals,$(ROWS)),python)
 bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## benchmark against Apache Kafka (ROWS=list|goals|all|names EFFORT=brief|quick BLOCKS= BASE=commit)
 	CGO_ENABLED=0 $(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench

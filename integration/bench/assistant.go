@@ -28,13 +28,15 @@ const assistCommand = "assist"
 
 // assistance is what it is told as JSON, and does until its input ends. It answers each further line with its progress.
 type assistance struct {
-	SlowStore string        // address of the store to stand before; it says at which address it does
-	SlowRate  float64       // its bytes per second
-	Echo      bool          // be an echo server, and say at which address
-	Bare      *replay.Bare  // be that server, and say at which address
-	Fetch     *replay.Fetch // its progress is in bytes
-	Uncached  string        // with Fetch: the log directory, if what is read is to come from the disk each time
-	Burn      float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds
+	Proxy    string        // address of the store to stand before; it says at which address it does
+	SlowRate float64       // with Proxy: the bytes per second of a slow store; 0 adds no delay
+	Distant  bool          // be the model of Amazon S3, and say at which address
+	Plain    *replay.Plain // make these requests, and say how long they took
+	Echo     bool          // be an echo server, and say at which address
+	Bare     *replay.Bare  // be that server, and say at which address
+	Fetch    *replay.Fetch // its progress is in bytes
+	Uncached string        // with Fetch: the log directory, if what is read is to come from the disk each time
+	Burn     float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds
 }
 
 // assistant is such a process.
@@ -143,8 +145,16 @@ func runAssistant(ctx context.Context, input io.Reader, output io.Writer) error 
 			return work.Bare.Serve(ctx, listener)
 		}
 		return replay.Echo(ctx, listener)
-	case work.SlowStore != "":
-		store, err := newSlowStore(ctx, work.SlowStore, work.SlowRate)
+	case work.Distant:
+		return serveDistant(ctx, func(address string) { fmt.Fprintln(output, address) })
+	case work.Plain != nil:
+		took, err := work.Plain.Run(ctx)
+		if err == nil {
+			fmt.Fprintln(output, took)
+		}
+		return err
+	case work.Proxy != "":
+		store, err := newSlowStore(ctx, work.Proxy, work.SlowRate)
 		if err != nil {
 			return err
 		}

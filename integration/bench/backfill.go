@@ -24,7 +24,8 @@ func backfillScene(local bool) scene {
 			return report.Result{}, err
 		}
 		values, _ := b.exportValues(0)
-		f := &backfill{running: r}
+		f := &backfill{running: r, bench: b}
+		defer func() { b.exporter = 0 }()
 		f.topic, err = b.uploaded(ctx, r, exportLoad{partitions: 4, days: 1}, slices.Repeat(values, 3))
 		if err == nil && local {
 			err = f.set(ctx, "remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
@@ -38,8 +39,8 @@ func backfillScene(local bool) scene {
 
 type backfill struct {
 	*running
+	bench *bench
 	topic string
-	pid   int // of the export process
 }
 
 func (f *backfill) table() string { return filepath.Join(f.Dir, "data/bucket/lake/bench/backfill") }
@@ -68,13 +69,13 @@ func (f *backfill) start(ctx context.Context, _ int64) error {
 		return err
 	}
 	err := eventually(ctx, time.Minute, f.writing)
-	f.pid = f.Child()
+	f.bench.exporter = f.Child()
 	return err
 }
 
 // progress counts the bytes that the export process has read.
 func (f *backfill) progress(ctx context.Context) (p progress, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", f.pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", f.bench.exporter))
 	if err == nil {
 		_, err = fmt.Sscanf(string(text), "rchar: %d", &p.bytes)
 	}
@@ -83,6 +84,7 @@ func (f *backfill) progress(ctx context.Context) (p progress, err error) {
 }
 
 func (f *backfill) stop(ctx context.Context) error {
+	f.bench.exporter = 0
 	if err := f.set(ctx, "firn.export.table", ""); err != nil {
 		return err
 	}

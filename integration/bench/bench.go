@@ -26,15 +26,16 @@ import (
 
 // bench is a run of some rows.
 type bench struct {
-	options options
-	events  replay.Events
-	out     io.Writer
-	dir     string // everything that is written, but for the results
-	began   time.Time
-	brokers map[brokerKind]*running
-	beside  []int // processes that belong to a row, besides the brokers
-	topics  int   // made until now; each has a name of its own
-	folders int
+	options  options
+	events   replay.Events
+	out      io.Writer
+	dir      string // everything that is written, but for the results
+	began    time.Time
+	brokers  map[brokerKind]*running
+	beside   []int // processes that belong to a row, besides the brokers
+	exporter int   // the export process of a broker, or 0
+	topics   int   // made until now; each has a name of its own
+	folders  int
 	// clusterSettings are those of the clusters among the brokers.
 	clusterSettings []string
 	// foreign is what others used of the machine during each measurement of the row.
@@ -45,6 +46,8 @@ type bench struct {
 	env []string
 	// histories are kept from row to row, by the firn that has written them.
 	histories map[string]*history
+	// distant is nil unless the last row has used it.
+	distant *distantStore
 }
 
 // brokerKind names a broker that rows share.
@@ -97,6 +100,9 @@ func (b *bench) say(format string, args ...any) {
 func (b *bench) row(ctx context.Context, e entry) report.Result {
 	began := time.Now()
 	b.foreign = nil
+	if e.Section != report.DistantSection {
+		b.dropDistant()
+	}
 	result, err := e.run(ctx, b)
 	if err != nil {
 		result.Failed = b.anonymous(err)
@@ -137,8 +143,9 @@ func (b *bench) measure(ctx context.Context, e entry) report.Result {
 // anonymous is an error as a page can show it, without the paths of this machine.
 func (b *bench) anonymous(err error) string {
 	o := b.options
-	paths := strings.NewReplacer(b.dir, "DIR", o.firn, "firn", cmp.Or(o.earlier, o.firn), "firn", o.kafkaLib, "LIB",
-		o.versitygw, "versitygw", cmp.Or(o.rdkafka, o.firn), "rdkafka_performance")
+	paths := strings.NewReplacer(b.dir, "DIR", o.firn, "firn", cmp.Or(o.earlier, o.firn), "firn",
+		cmp.Or(o.kafkaLib, o.firn), "LIB", cmp.Or(o.versitygw, o.firn), "versitygw",
+		cmp.Or(o.rdkafka, o.firn), "rdkafka_performance")
 	text := paths.Replace(err.Error())
 	const shown = 400 // the end of a log says more than its begin
 	if len(text) > shown {
@@ -282,6 +289,7 @@ func (b *bench) remove(name brokerKind) {
 
 func (b *bench) close() {
 	b.stopAll()
+	b.dropDistant()
 	if err := os.RemoveAll(b.dir); err != nil {
 		b.say("remove %s: %v", b.dir, err)
 	}

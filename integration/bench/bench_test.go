@@ -80,12 +80,13 @@ func TestThePageIsMadeOfItsResults(t *testing.T) {
 	}
 }
 
-// The summary labels its columns firn and Kafka, whatever a row compares.
+// The summary labels its columns firn and Kafka, whatever a row compares, except in the table of cold replay.
 func TestHeadlinesCompareFirnWithKafka(t *testing.T) {
 	all := table()
 	for _, h := range headlines() {
 		row := entryOf(all, h.Row).Row
-		if row.Subject != "firn" || row.Base != "Kafka" || !slices.Contains(row.Metrics, h.Metric) {
+		labelled := row.Base == "Kafka" || row.Section == report.DistantSection
+		if row.Subject != "firn" || !labelled || !slices.Contains(row.Metrics, h.Metric) {
 			t.Errorf("row %s does not compare %q of firn and Kafka", h.Row, h.Metric)
 		}
 	}
@@ -139,7 +140,7 @@ func TestWhatKafkasToolsPrint(t *testing.T) {
 }
 
 func TestAFailureIsShownWithoutTheMachinesPaths(t *testing.T) {
-	b := &bench{dir: "/scratch/firn-bench-1", options: options{firn: "/built/firn", kafkaLib: "/lib", versitygw: "/gw"}}
+	b := &bench{dir: "/scratch/firn-bench-1", options: options{firn: "/built/firn", versitygw: "/gw"}}
 	text := b.anonymous(errors.New("/built/firn: open /scratch/firn-bench-1/x: " + strings.Repeat("é", 500) + " the end"))
 	if strings.Contains(text, "/scratch") || strings.Contains(text, "/built") || !strings.HasSuffix(text, "the end") ||
 		len(text) > 420 {

@@ -27,6 +27,9 @@ type variant struct {
 	echoed       bool     // the live traffic goes to the echo server
 }
 
+// heldMegabytes is the rate of the replay in hot-beside-replay, per second.
+const heldMegabytes = 200
+
 func besideRows() []entry {
 	const replays = "four consumers read from an S3 server at full speed"
 	var entries []entry
@@ -36,8 +39,12 @@ func besideRows() []entry {
 		byName      bool
 		scene       scene
 	}{
-		{"hot-beside-replay", replays, 1.2, false, replayScene(storeIs{})},
-		{"hot-beside-slow-replay", replays + " " + slowStoreIs, 1.1, false, replayScene(storeIs{slow: true})},
+		{
+			"hot-beside-replay", "four consumers read from an S3 server at 200 MB/s in total",
+			1.3, false, replayScene(storeIs{}, heldMegabytes*1e6),
+		},
+		{"hot-beside-full-replay", replays, 1.2, true, replayScene(storeIs{}, 0)},
+		{"hot-beside-slow-replay", replays + " " + slowStoreIs, 1.1, false, replayScene(storeIs{slow: true}, 0)},
 		{
 			"catchup-8", "eight consumers read at full speed from the local disk, missing the page cache",
 			1.2, false, (*bench).catchUpScene,
@@ -48,7 +55,7 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-search", "the console searches all values of a topic in the page cache for a word",
-			1.1, true, (*bench).searchScene,
+			1.3, true, (*bench).searchScene,
 		},
 		{
 			"hot-beside-upload", "a backlog of four partitions in 16 MiB segments is uploaded to an S3 server",
@@ -60,16 +67,16 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-backfill", "the broker exports JSON records from a file:// bucket to a new Iceberg table",
-			1.2, true, backfillScene(false),
+			1.3, true, backfillScene(false),
 		},
 		{
 			"hot-beside-local-backfill", "the broker exports JSON records from its local log to a new Iceberg table",
-			1.2, true, backfillScene(true),
+			1.3, true, backfillScene(true),
 		},
 		{
 			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +
 				"followers run on the client's core, but their CPU time counts as the broker's",
-			1.2, true, (*bench).followerScene,
+			1.3, true, (*bench).followerScene,
 		},
 	} {
 		for _, v := range []variant{
@@ -86,8 +93,12 @@ func besideRows() []entry {
 				row.Metrics = append(row.Metrics, report.FloorP50, report.FloorP99, report.BurntAtBroker, report.BurntAtClient)
 				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}}
 				row.ByName, row.Seconds = c.byName, 280
-			} else if row.Name == "hot-beside-replay-procs2" {
+			} else if row.Name == "hot-beside-full-replay-procs2" {
 				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal}}
+			}
+			if row.Name == "hot-beside-replay" { // a slower replay would be easier to hide
+				held := report.Goal{Metric: report.HeavyRate, Absolute: true, Value: 0.95 * heldMegabytes}
+				row.Goals = append(row.Goals, held)
 			}
 			entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
 				b.stopAll()

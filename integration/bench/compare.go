@@ -151,6 +151,11 @@ func (b *bench) used() (time.Duration, error) {
 		}
 		total += p.CPU
 	}
+	if b.exporter != 0 {
+		if p, err := sampler.Of(b.exporter); err == nil { // it ends when its work is done
+			total += p.CPU
+		}
+	}
 	return total, nil
 }
 
@@ -174,6 +179,7 @@ type comparison struct {
 	base    *side // nil: nothing to compare with
 	beside  *side // firn with its default policy; nil if the subject has it
 	blocks  int   // 0 leaves it to the effort
+	once    bool  // one run of each side is all, because a run takes long
 	// steady is the metric of which three runs must agree before it counts; "" needs no warm-up.
 	steady report.Metric
 	// complete, which may be nil, adds values to the runs of a block that has just been measured.
@@ -198,6 +204,9 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 		result.Unsteady = result.Unsteady || !steady
 	}
 	b.foreign = nil
+	if c.once {
+		c.blocks = 1
+	}
 	for range cmp.Or(c.blocks, b.options.effort.blocks) {
 		block, err := b.block(ctx, c)
 		if err == nil && c.complete != nil {
@@ -221,6 +230,9 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 func (b *bench) block(ctx context.Context, c comparison) (report.Block, error) {
 	var block report.Block
 	order := []*side{c.base, &c.subject, &c.subject, c.base}
+	if c.once {
+		order = order[:2]
+	}
 	for _, s := range order {
 		if s == nil {
 			continue

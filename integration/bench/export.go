@@ -179,6 +179,7 @@ func runExport(ctx context.Context, line []string, rows int, size int64) (report
 }
 
 func exportRates(size int64, elapsed, cpu time.Duration) report.Values {
-	megabytes := float64(size) / 1e6
-	return report.Values{report.Rate: megabytes / elapsed.Seconds(), report.RateOfCore: megabytes / cpu.Seconds()}
+	values := timing(size, elapsed)
+	values[report.RateOfCore] = float64(size) / 1e6 / cpu.Seconds()
+	return values
 }

@@ -29,5 +29,9 @@ func headlines() []report.Headline {
 		line("produce-1KiB-16KiB-p16-acksall-none-fsync", report.Rate, "MB/s",
 			"Produce, `acks=all`, 16 KiB requests, 16 partitions"),
 		line("groupcommit-10MBs", report.P99, "ms", "Produce p99 latency at 10 MB/s, `acks=all`"),
+		line("s3-replay", report.Rate, "MB/s", "One consumer, one partition of 2 GB (plain requests through a proxy)"),
+		line("s3-from-bucket", report.Rate, "MB/s", "The same with `firn consume --from-bucket` (no proxy)"),
+		line("s3-consume-p500", report.Elapsed, "s", "One consumer, 500 partitions of five small objects"),
+		line("s3-seek-p500", report.Elapsed, "s", "Seek those 500 partitions to a time (one plain request each)"),
 	}
 }

@@ -35,11 +35,14 @@ type progress struct {
 	over  bool
 }
 
-func replayScene(store storeIs) scene {
+// replayScene holds the consumers together at a rate; 0 is full speed.
+func replayScene(store storeIs, bytesPerSecond float64) scene {
 	store.aside, store.partitions = true, tierPartitions
 	return func(b *bench, ctx context.Context, measure measureBeside) (report.Result, error) {
 		return b.onTier(ctx, store, func(t *tier) (report.Result, error) {
-			return b.besideConsumers(t.running, t.cold, "", measure)
+			fetch := t.cold
+			fetch.BytesPerSecond = bytesPerSecond
+			return b.besideConsumers(t.running, fetch, "", measure)
 		})
 	}
 }

@@ -31,6 +31,8 @@ func main() {
 		err = runMany(ctx, os.Stdin, os.Stdout)
 	case len(os.Args) == 7 && os.Args[1] == producerCommand:
 		err = runProducer(ctx, os.Args[2:], os.Stdin, os.Stdout)
+	case len(os.Args) == 2 && os.Args[1] == storeCommand:
+		err = runStore(ctx, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == touchCommand:
 		err = touchMemory(ctx)
 	default:

@@ -21,7 +21,7 @@ const (
 )
 
 // slowStore stands before an object store and makes it slow: each request waits, and all answers together have a rate,
-// as have all that is put.
+// as have all that is put. With a rate of 0 it is a plain proxy.
 type slowStore struct {
 	address string
 	server  *http.Server
@@ -34,7 +34,6 @@ func newSlowStore(ctx context.Context, store string, bytesPerSecond float64) (*s
 	if err != nil {
 		return nil, err
 	}
-	answers, puts := &pace{bytesPerSecond: bytesPerSecond}, &pace{bytesPerSecond: bytesPerSecond}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: store})
@@ -43,23 +42,28 @@ func newSlowStore(ctx context.Context, store string, bytesPerSecond float64) (*s
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, DisableCompression: true,
 		},
-		ModifyResponse: func(r *http.Response) error {
-			r.Body = &pacedBody{ReadCloser: r.Body, pace: answers, done: r.Request.Context().Done()}
-			return nil
-		},
 		BufferPool: &copyBuffers{},
 	}
 	s := &slowStore{address: listener.Addr().String(), served: make(chan error, 1)}
-	s.server = &http.Server{
-		ReadHeaderTimeout: time.Minute,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			wait(r.Context().Done(), slowRequest)
-			r.Body = &pacedBody{ReadCloser: r.Body, pace: puts, done: r.Context().Done()}
-			proxy.ServeHTTP(w, r)
-		}),
+	s.server = &http.Server{ReadHeaderTimeout: time.Minute, Handler: proxy}
+	if bytesPerSecond > 0 {
+		s.server.Handler = slowDown(proxy, bytesPerSecond)
 	}
 	go func() { s.served <- s.server.Serve(listener) }() // close waits for it
 	return s, nil
+}
+
+func slowDown(proxy *httputil.ReverseProxy, bytesPerSecond float64) http.HandlerFunc {
+	answers, puts := &pace{bytesPerSecond: bytesPerSecond}, &pace{bytesPerSecond: bytesPerSecond}
+	proxy.ModifyResponse = func(r *http.Response) error {
+		r.Body = &pacedBody{ReadCloser: r.Body, pace: answers, done: r.Request.Context().Done()}
+		return nil
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		wait(r.Context().Done(), slowRequest)
+		r.Body = &pacedBody{ReadCloser: r.Body, pace: puts, done: r.Context().Done()}
+		proxy.ServeHTTP(w, r)
+	}
 }
 
 func (s *slowStore) close() error {

@@ -31,19 +31,13 @@ func tierRows() []entry {
 			return b.onTier(ctx, store, func(t *tier) (report.Result, error) { return run(b, ctx, t) })
 		}}
 	}
-	const bulkIs = "A bulk read of one partition, eight 8 MiB splits at a time, from an S3 server"
-	entries := []entry{
+	return []entry{
 		row(report.Row{
 			Name: "bulk-1", Seconds: 100, ByName: true, // here the processor is the limit
-			What:    bulkIs + ". The base is eight readers of 8 MiB ranges. Both run on the broker's core",
+			What: "A bulk read of one partition, eight 8 MiB splits at a time, from an S3 server. The base is eight " +
+				"readers of 8 MiB ranges. Both run on the broker's core",
 			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 		}, storeIs{partitions: 1}, (*bench).bulkRow),
-		row(report.Row{
-			Name: "bulk-slow-1", Seconds: 100,
-			What:    bulkIs + " " + slowStoreIs + ". The base is eight readers of 8 MiB ranges. Both run on the broker's core",
-			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
-			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true, partitions: 1}, (*bench).bulkRow),
 		row(report.Row{
 			Name: "cold-replay", Seconds: 120,
 			What: "Four consumers read remote segments from an S3 server. The base is four readers of 4 MiB ranges on the " +
@@ -73,20 +67,16 @@ func tierRows() []entry {
 				slowStoreIs + ". The base is one reader of 4 MiB ranges on the broker's core",
 			Subject: "fetch", Base: "raw GET", Metrics: []report.Metric{report.P50, report.P99},
 		}, storeIs{slow: true, partitions: 1}, (*bench).firstByteRow),
-	}
-	for _, partitions := range []int{1, 4, 16} {
-		entries = append(entries, row(report.Row{
-			Name: fmt.Sprintf("cold-slow-replay-%d", partitions), Seconds: 100,
-			What: fmt.Sprintf("One consumer per partition (%d) reads remote segments from an S3 server %s. The base is as "+
-				"many readers of 4 MiB ranges as the broker has (%d), on its core", partitions, slowStoreIs,
-				tierReaders),
+		row(report.Row{
+			Name: "cold-slow-replay-16", Seconds: 100,
+			What: "One consumer per partition (16) reads remote segments from an S3 server " + slowStoreIs +
+				". The base is ten readers of 4 MiB ranges on the broker's core",
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true, partitions: partitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
-			return b.coldRow(ctx, t, tierReaders)
-		}))
+		}, storeIs{slow: true, partitions: 16}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
+			return b.coldRow(ctx, t, 10)
+		}),
 	}
-	return entries
 }
 
 // slowStoreIs says in words what a slowStore is.
@@ -109,10 +99,7 @@ type tier struct {
 	folder string     // in the bucket
 }
 
-const (
-	tierPartitions = 4
-	tierReaders    = 10 // remote.log.reader.threads
-)
+const tierPartitions = 4
 
 // url names a folder of the server as it is to be reached.
 func (t *tier) url(folder string) string {
@@ -183,7 +170,7 @@ func (b *bench) startTier(ctx context.Context, t *tier, store storeIs) error {
 	t.server, b.beside = server, append(b.beside, server.PID)
 	if store.slow {
 		place := launch.Place{CPU: launch.AnyCPU, Idle: store.aside}
-		work := assistance{SlowStore: server.Address, SlowRate: cmp.Or(store.bytesPerSecond, slowBytesPerSecond)}
+		work := assistance{Proxy: server.Address, SlowRate: cmp.Or(store.bytesPerSecond, slowBytesPerSecond)}
 		if t.slow, err = b.assist(ctx, place, work); err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/latency"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // Fetch is what is read from a topic that Produce has filled with copies of one batch. Consumer i reads partition i,
@@ -32,6 +33,8 @@ type Fetch struct {
 	MaxBytes  int32 // of a response
 	// Bytes that each consumer reads, at least. 0 is until the context ends.
 	Bytes int64
+	// BytesPerSecond, if it is not 0, is the rate that the consumers together do not exceed.
+	BytesPerSecond float64
 	// Patient consumers ask again when nothing has come, as what is far away may take longer than a fetch waits.
 	Patient bool
 	// Random, if it is not nil, picks where each fetch begins. The consumers' own are seeded by it.
@@ -70,13 +73,13 @@ func (f Fetch) Run(ctx context.Context) (Fetched, error) {
 		c.batch, c.latency = f.Batch, latency.NewHistogram()
 		consumers[i] = c
 	}
-	began := time.Now()
+	began, pace := time.Now(), limit.NewBytes(f.BytesPerSecond)
 	for _, c := range consumers {
 		var random *rand.Rand
 		if f.Random != nil {
 			random = rand.New(rand.NewPCG(f.Random.Uint64(), uint64(c.partition)))
 		}
-		group.Go(func() error { return c.loop(until, f, random) })
+		group.Go(func() error { return c.loop(until, f, random, pace) })
 	}
 	if err := group.Wait(); err != nil {
 		return Fetched{}, fmt.Errorf("fetch from %s: %w", f.Topic, err)
@@ -116,7 +119,7 @@ func newConsumer(ctx context.Context, address, topic string, partition, maxBytes
 	}, release, nil
 }
 
-func (c *consumer) loop(until context.Context, f Fetch, random *rand.Rand) error {
+func (c *consumer) loop(until context.Context, f Fetch, random *rand.Rand, pace *limit.Bytes) error {
 	end := f.Batches * f.Batch.Records
 	offset := f.First * f.Batch.Records
 	for f.Bytes == 0 || c.bytes < f.Bytes {
@@ -138,6 +141,9 @@ func (c *consumer) loop(until context.Context, f Fetch, random *rand.Rand) error
 		c.bytes += int64(size)
 		if f.Progress != nil {
 			f.Progress.Add(int64(size))
+		}
+		if f.BytesPerSecond > 0 {
+			_, _ = pace.Spend(until, int64(size)) // the loop decides whether the end of the context ends it
 		}
 		// A response may end within a batch, as Kafka sends what fits; what it ends with is read again.
 		batches := int64(size / len(c.batch.Data))

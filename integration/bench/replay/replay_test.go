@@ -185,6 +185,13 @@ func TestFetchReadsEveryBatchAndRandomOffsets(t *testing.T) {
 	if fetched.Bytes < 6*all || fetched.Bytes > 6*all+4<<20 {
 		t.Errorf("%d bytes were read, want %d", fetched.Bytes, 6*all)
 	}
+	paced := fetch
+	paced.Bytes, paced.BytesPerSecond = all, 100e6
+	// The last response is not waited for, and a limit allows 5 ms more than its rate.
+	fetched, err = paced.Run(t.Context())
+	if err != nil || float64(fetched.Bytes) > 100e6*fetched.Elapsed.Seconds()+2e6 {
+		t.Errorf("%d bytes in %v at 100 MB/s: %v", fetched.Bytes, fetched.Elapsed, err)
+	}
 	fetch.Random, fetch.MaxBytes = rand.New(rand.NewPCG(1, 2)), 16<<10
 	if fetched, err = fetch.Run(t.Context()); err != nil || fetched.Latency.Count() < 6*batches {
 		t.Errorf("%d random fetches: %v", fetched.Latency.Count(), err)

@@ -128,6 +128,19 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	}
 }
 
+func TestSummaryShowsColdReplayOnceItIsMeasured(t *testing.T) {
+	file, rows := testFile(), []Row{{Name: "cold", Section: DistantSection}}
+	lines := []Headline{{Row: "cold", Metric: Elapsed, Title: "Replay", Unit: "s"}}
+	if text := file.Summary(rows, lines); strings.Contains(text, "eplay") {
+		t.Errorf("without a result:\n%s", text)
+	}
+	file.Results["cold"] = Result{Blocks: []Block{{Subject: []Values{{Elapsed: 4}}, Base: []Values{{Elapsed: 3}}}}}
+	const want = "| firn | Plain requests | Row | Commit |\n|---|---|---|---|---|\n| Replay | 4 s | **3 s** |"
+	if text := file.Summary(rows, lines); !strings.Contains(text, want) {
+		t.Errorf("with a result:\n%s", text)
+	}
+}
+
 func TestOneRunCanMissAGoalForEachRun(t *testing.T) {
 	result := Result{Blocks: []Block{{Subject: []Values{{Max: 100}, {Max: 1200}, {Max: 200}}}}}
 	median := Goal{Metric: Max, Absolute: true, AtMost: true, Value: 1000}

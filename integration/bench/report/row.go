@@ -27,6 +27,9 @@ type Row struct {
 	ByName bool
 }
 
+// DistantSection has the rows that compare firn with plain requests to a model of Amazon S3.
+const DistantSection = "A model of Amazon S3"
+
 // kafkaFlushes reports whether the row compares with Kafka at flush.messages=1.
 func (r Row) kafkaFlushes() bool { return r.Class == "B" && r.Base == "Kafka" }
 
@@ -57,6 +60,10 @@ const (
 	PerConnected Metric = "KiB/connection"
 
 	Stored Metric = "stored, MB"
+
+	Elapsed    Metric = "time, s"
+	PerObject  Metric = "requests/object"
+	Downloaded Metric = "downloaded, MB"
 
 	FirstRecord  Metric = "start to first record, ms"
 	IdleRequests Metric = "idle, requests/minute"

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Headline is one line of the summary: one metric of a row that compares firn with Kafka.
+// Headline is one line of the summary: one metric of a row that compares firn with Kafka, or of DistantSection.
 type Headline struct {
 	Row    string
 	Metric Metric
@@ -31,6 +31,12 @@ and Kafka's JIT compilers had not finished warming up, which favours firn.`
 
 Both brokers flush before they acknowledge. That is the default for a single firn node, but not for Kafka.`
 
+	coldReplay = `## Cold replay
+
+The store is a model of Amazon S3: 20 to 40 ms to the first byte, a few requests that take far longer, 80 MB/s for each
+request, and no limit on their sum. firn has its default settings and cold caches. It is compared with plain HTTP
+requests for the same objects, 32 at a time, which do not decode or verify anything.`
+
 	reproduce = "To repeat a row, run `make bench-kafka ROWS=NAME`, which regenerates this page. Add `EFFORT=brief`\n" +
 		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka.\n" +
 		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
@@ -45,32 +51,40 @@ func (f *File) WriteSummary(name string, rows []Row, headlines []Headline) error
 }
 
 // Summary returns the text of docs/benchmarks.md. Rows in which Kafka flushes every message come last, in their own
-// table.
+// table. So do those of DistantSection, once they are measured.
 func (f *File) Summary(rows []Row, headlines []Headline) string {
-	var standard, flushed []string
+	var standard, flushed, cold []string
 	var results []Result
 	for _, h := range headlines {
 		result := f.Results[h.Row]
-		if slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.kafkaFlushes() }) {
+		switch {
+		case slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.Section == DistantSection }):
+			if len(result.Blocks) > 0 {
+				cold = append(cold, h.line(result, ""))
+			}
+		case slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.kafkaFlushes() }):
 			flushed = append(flushed, h.line(result, " (Kafka with `flush.messages=1`)"))
-		} else {
+		default:
 			standard = append(standard, h.line(result, ""))
 		}
 		results = append(results, result)
 	}
 	var p page
 	p.text.WriteString(summaryIntro + "\n")
-	p.headlines(atDefaults, standard)
-	p.headlines(withFlush, flushed)
+	p.headlines(atDefaults, "Kafka", standard)
+	p.headlines(withFlush, "Kafka", flushed)
+	if len(cold) > 0 {
+		p.headlines(coldReplay, "Plain requests", cold)
+	}
 	p.line("\n## Machine and command")
 	p.machine(f.Machine.of(results))
 	p.line("\n%s", reproduce)
 	return p.text.String()
 }
 
-func (p *page) headlines(intro string, lines []string) {
+func (p *page) headlines(intro, base string, lines []string) {
 	p.line("\n%s\n", intro)
-	p.line("| Workload | firn | Kafka | Row | Commit |\n|---|---|---|---|---|")
+	p.line("| Workload | firn | %s | Row | Commit |\n|---|---|---|---|---|", base)
 	for _, line := range lines {
 		p.line("%s", line)
 	}
