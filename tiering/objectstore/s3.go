@@ -10,10 +10,12 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // S3Config says where a bucket is and how its store is to be spoken to.
@@ -227,13 +229,13 @@ func (s *S3) Delete(ctx context.Context, keys ...string) error {
 			return err
 		}
 	}
-	for len(keys) > 0 {
-		batch := maxKeysPerDelete
+	for some := range slices.Chunk(keys, maxKeysPerDelete) {
 		if s.oneByOne.Load() {
-			batch = 1
+			if err := s.deleteEach(ctx, some); err != nil {
+				return err
+			}
+			continue
 		}
-		some := keys[:min(batch, len(keys))]
-		keys = keys[len(some):]
 		err := s.deleteBatch(ctx, some)
 		if len(some) > 1 && isRefusal(ctx, err) {
 			err = s.deleteOneByOne(ctx, some, err)
@@ -247,14 +249,23 @@ func (s *S3) Delete(ctx context.Context, keys ...string) error {
 
 // deleteOneByOne deletes what the store would not delete together, and remembers that if it helps.
 func (s *S3) deleteOneByOne(ctx context.Context, keys []string, refusal error) error {
-	for i := range keys {
-		if s.deleteBatch(ctx, keys[i:i+1]) != nil {
-			return refusal // the first error is the one to look into
-		}
+	if s.deleteBatch(ctx, keys[:1]) != nil || s.deleteEach(ctx, keys[1:]) != nil {
+		return refusal // the first error is the one to look into
 	}
 	if s.oneByOne.CompareAndSwap(false, true) {
 		s.retrier.logger.Warn("object store rejects multi-object deletes; deleting objects one by one",
 			"bucket", s.name(), "err", refusal)
+	}
+	return nil
+}
+
+// deleteEach makes one request for each key, several at a time.
+func (s *S3) deleteEach(ctx context.Context, keys []string) error {
+	for _, err := range limit.Ordered(ctx, limit.Window[string]{Items: MaxRequests}, limit.Each(keys),
+		func(ctx context.Context, key string) (string, error) { return key, s.deleteBatch(ctx, []string{key}) }) {
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestF31SeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
 			}, []string{"POST /", "POST /"}},
 			"one by one": {func(*http.Request, []byte) *http.Response {
 				return refusal(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
-			}, []string{"DELETE /a", "DELETE /b", "DELETE /c", "DELETE /a", "DELETE /b", "DELETE /c"}},
+			}, []string{"DELETE /a", "DELETE /a", "DELETE /b", "DELETE /b", "DELETE /c", "DELETE /c"}},
 		} {
 			t.Run(name, func(t *testing.T) {
 				store := newStandIn(t)
@@ -52,7 +52,7 @@ func TestF31SeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
 					}
 				}
 				got := slices.DeleteFunc(store.took(), func(request string) bool { return strings.HasPrefix(request, "PUT") })
-				if !slices.Equal(got, test.want) {
+				if slices.Sort(got); !slices.Equal(got, test.want) {
 					t.Errorf("asked %q, want %q", got, test.want)
 				}
 			})
