@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // Versions is implemented by a Bucket whose store can keep data that List does not show. It is optional. A wrapper that
@@ -62,11 +64,13 @@ func Purge(ctx context.Context, bucket Bucket, prefix string, match func(key str
 	return purge(ctx, VersionsOf(bucket), prefix, match, maxPurgeBatch)
 }
 
-func purge(ctx context.Context, store Versions, prefix string, match func(string) bool, limit int) (int, error) {
+func purge(ctx context.Context, store Versions, prefix string, match func(string) bool, batchSize int) (int, error) {
 	deleted, previous := 0, map[Version]bool{}
+	window := limit.Window[Version]{Items: MaxRequests}
+	remove := func(ctx context.Context, v Version) (Version, error) { return v, store.DeleteVersion(ctx, v) }
 	// The first complete listing finds the data. The second proves that it is gone, so that its markers can be deleted.
 	for complete := 0; complete < 2; {
-		batch, more, err := purgeBatch(ctx, store, prefix, match, limit)
+		batch, more, err := purgeBatch(ctx, store, prefix, match, batchSize)
 		if err != nil || len(batch) == 0 {
 			return deleted, err
 		}
@@ -75,8 +79,8 @@ func purge(ctx context.Context, store Versions, prefix string, match func(string
 				errMisbehaves)
 		}
 		clear(previous)
-		for _, version := range batch {
-			if err := store.DeleteVersion(ctx, version); err != nil {
+		for version, err := range limit.Ordered(ctx, window, limit.Each(batch), remove) {
+			if err != nil {
 				return deleted, err
 			}
 			deleted, previous[version] = deleted+1, true
@@ -88,8 +92,8 @@ func purge(ctx context.Context, store Versions, prefix string, match func(string
 	return deleted, nil
 }
 
-// purgeBatch returns versions that can be deleted in any order, and reports whether the limit has left some out.
-func purgeBatch(ctx context.Context, store Versions, prefix string, match func(string) bool, limit int) (
+// purgeBatch returns versions that can be deleted in any order, and reports whether batchSize has left some out.
+func purgeBatch(ctx context.Context, store Versions, prefix string, match func(string) bool, batchSize int) (
 	batch []Version, more bool, err error,
 ) {
 	var markers []Version
@@ -97,11 +101,11 @@ func purgeBatch(ctx context.Context, store Versions, prefix string, match func(s
 	err = store.ListVersions(ctx, prefix, func(v Version) error {
 		switch {
 		case match != nil && !match(v.Key):
-		case v.Kind == DeleteMarker && len(markers) == limit:
+		case v.Kind == DeleteMarker && len(markers) == batchSize:
 			more = true
 		case v.Kind == DeleteMarker:
 			markers = append(markers, v)
-		case len(batch) == limit:
+		case len(batch) == batchSize:
 			return fs.SkipAll
 		default:
 			batch, hasData[v.Key] = append(batch, v), true

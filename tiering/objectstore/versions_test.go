@@ -3,8 +3,11 @@ package objectstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // withHistory returns a bucket in which each key was written twice, and all but t/live were then deleted.
@@ -62,4 +65,22 @@ func TestPurgeFailsIfVersionsRemain(t *testing.T) {
 			t.Errorf("check: got %v, want %v", err, want)
 		}
 	}
+}
+
+func TestPurgeDeletesVersionsConcurrently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewVersionedMemory()
+		for i := range 2 * MaxRequests {
+			key := fmt.Sprint("t/", i)
+			if err := errors.Join(putString(t.Context(), m, key, "x"), m.Delete(t.Context(), key)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		begun := time.Now()
+		deleted, err := Purge(t.Context(), NewFaulty(m, nil, Rule{Always(), Delay(time.Second)}), "t/", nil)
+		// A listing and two round trips for the data, and the same for the markers.
+		if took := time.Since(begun); err != nil || deleted != 4*MaxRequests || took != 6*time.Second {
+			t.Errorf("deleted %d versions in %v: %v", deleted, took, err)
+		}
+	})
 }
