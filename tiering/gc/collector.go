@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -53,7 +54,7 @@ type Options struct {
 	// object.
 	Reserved      func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Has           func(ctx context.Context, key segment.Key) (bool, error)
-	ObjectDeleted func(key string) // nil: nobody wants to know
+	ObjectDeleted func(key string) // may be nil; it is called concurrently
 
 	Interval time.Duration // between two rounds at most
 	Grace    time.Duration // readers may hold what was removed for that long
@@ -63,18 +64,20 @@ type Options struct {
 	Reservation       time.Duration // of an upload id
 }
 
-// Collector deletes garbage, one request at a time: it is never urgent, and must not take the store's attention from
-// uploads and reads.
+// flow is the key of the collector's requests, so that they do not delay uploads and reads.
+type flow struct{}
+
+// Collector deletes garbage. It lists several prefixes at a time, and deletes what it finds in batches.
 type Collector struct {
 	options Options
 	metrics metrics
 	wake    chan struct{} // has room for one: there may be something new
+	claimed atomic.Bool   // the claim was found to hold in this round
 
 	// The fields below are Run's alone.
 
 	listed  map[kafka.UUID]bool // lapsed uploads that have been looked for a first time
 	lapseAt int64               // elapsed time of the next LapseReservations
-	claimed bool                // the claim was found to hold in this round
 	term    uint64              // in which the node leads whose metadata this round goes by
 	skipped skipped             // in this round
 
@@ -132,6 +135,7 @@ const (
 
 // Run collects until ctx ends.
 func (c *Collector) Run(ctx context.Context) {
+	ctx = objectstore.WithFlow(ctx, flow{})
 	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
 	for {
 		wait, wake := c.options.Interval, c.wake
@@ -172,7 +176,8 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if err := c.lapse(ctx, now); err != nil {
 		return 0, err
 	}
-	c.claimed, c.skipped = false, skipped{}
+	c.claimed.Store(false)
+	c.skipped = skipped{}
 	r, err := c.rule(now)
 	if err != nil {
 		return 0, err
@@ -231,13 +236,13 @@ func (c *Collector) checkReign() error {
 
 // checkClaim asks once in a round whether what is to be deleted is still this cluster's.
 func (c *Collector) checkClaim(ctx context.Context) error {
-	if c.claimed || c.options.Claim == nil {
+	if c.claimed.Load() || c.options.Claim == nil {
 		return nil
 	}
 	if err := c.options.Claim.Check(ctx); err != nil {
 		return fmt.Errorf("skipped deletion: %w", err)
 	}
-	c.claimed = true
+	c.claimed.Store(true)
 	return nil
 }
 

@@ -32,6 +32,6 @@ func (c *Collector) skip(ctx context.Context, err error) error {
 
 // allFail reports whether the node is not the controller, does not own the bucket, or cannot reach it.
 func (c *Collector) allFail(ctx context.Context) bool {
-	c.claimed = false // reading the claim again shows whether the bucket responds
+	c.claimed.Store(false) // reading the claim again shows whether the bucket responds
 	return ctx.Err() != nil || c.checkReign() != nil || c.checkClaim(ctx) != nil
 }

@@ -7,14 +7,12 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-// maxBatch is how many objects S3 deletes at once; as many are then forgotten by one command.
-const maxBatch = 1000
 
 // collectGarbage deletes what is due of the pieces that the metastore lists, and tells when the next is.
 func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, err error) {
@@ -28,15 +26,11 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 	if err := c.deleteRemoved(ctx, work.removed); err != nil {
 		return 0, err
 	}
-	for _, piece := range work.expired {
-		if err := c.skip(ctx, c.deleteExpired(ctx, piece)); err != nil {
-			return 0, err
-		}
+	if err := c.deleteExpired(ctx, work.expired...); err != nil {
+		return 0, err
 	}
-	for tp, lapsed := range work.lapsed {
-		if err := c.skip(ctx, c.deleteLapsed(ctx, tp, lapsed)); err != nil {
-			return 0, err
-		}
+	if err := c.deleteLapsed(ctx, work.lapsed); err != nil {
+		return 0, err
 	}
 	c.forgetListed(garbage)
 	return work.nextMs, nil
@@ -45,48 +39,21 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 // deleteRemoved deletes objects whose keys follow from what is known of them. What is left of a topic that is deleted
 // by now goes with the topic, or is collected after an undo.
 func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage) error {
-	for batch := range slices.Chunk(removed, maxBatch) {
-		err := c.deleteBatch(ctx, batch)
-		if err == nil {
-			continue
-		}
-		if c.allFail(ctx) {
-			return err
-		}
-		// One partition's prefix must not keep the objects of the others in the bucket.
-		byPartition := map[kafka.TopicIDPartition][]command.Garbage{}
-		for _, piece := range batch {
-			byPartition[piece.Partition] = append(byPartition[piece.Partition], piece)
-		}
-		for _, pieces := range byPartition {
-			if len(byPartition) > 1 {
-				err = c.deleteBatch(ctx, pieces)
+	return c.deleteFound(ctx, func(yield func(found, error) bool) {
+		for _, piece := range removed {
+			img := c.options.Metadata.Image()
+			if _, deleted := img.Deleted(piece.Partition.ID); deleted {
+				continue
 			}
-			if err := c.skip(ctx, err); err != nil {
-				return err
+			f := found{partition: piece.Partition, collected: []command.CollectedObject{piece.Object()}}
+			if key, known := c.keyOf(img, piece); known {
+				f.keys[0] = []string{key}
+			}
+			if !yield(f, nil) {
+				return
 			}
 		}
-	}
-	return nil
-}
-
-func (c *Collector) deleteBatch(ctx context.Context, batch []command.Garbage) error {
-	var keys []string
-	objects := make([]command.CollectedObject, 0, len(batch))
-	img := c.options.Metadata.Image()
-	for _, piece := range batch {
-		if _, deleted := img.Deleted(piece.Partition.ID); deleted {
-			continue
-		}
-		objects = append(objects, piece.Object())
-		if key, known := c.keyOf(img, piece); known {
-			keys = append(keys, key)
-		}
-	}
-	if err := c.delete(ctx, keys); err != nil || len(objects) == 0 {
-		return err
-	}
-	return c.forget(ctx, command.Collected{Objects: objects})
+	})
 }
 
 func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, known bool) {
@@ -104,74 +71,106 @@ func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, 
 	}.String(), true
 }
 
-// deleteExpired deletes what a part of the manifest listed. It goes by listings, not by what the part says: everything
-// below the log start is garbage, and a damaged part must not keep it for ever. Segments go before the leaves that list
-// them, and these before nodes.
-func (c *Collector) deleteExpired(ctx context.Context, piece command.Garbage) error {
+// deleteExpired deletes what parts of manifests listed. It goes by listings, not by what a part says: everything below
+// the log start is garbage, and a damaged part must not keep it for ever.
+func (c *Collector) deleteExpired(ctx context.Context, pieces ...command.Garbage) error {
+	window := limit.Window[command.Garbage]{
+		Items: objectstore.MaxRequests, Bytes: listingsBytes,
+		Size: func(piece command.Garbage) int64 { return piece.Tree.Summary().Segments * keyBytes },
+	}
+	return c.deleteFound(ctx, func(yield func(found, error) bool) {
+		for listed, err := range limit.Ordered(ctx, window, limit.Each(pieces), c.listExpired) {
+			var f found
+			if err == nil {
+				f, err = c.confirmExpired(ctx, listed)
+			}
+			if !yield(f, err) {
+				return
+			}
+		}
+	})
+}
+
+const (
+	// listingsBytes bounds the keys of expired parts that are listed ahead of their deletion.
+	listingsBytes = 16 << 20
+	// keyBytes is about the memory for one of them.
+	keyBytes = 256
+)
+
+// expiredListing has the objects whose ranges lie wholly in that of an expired piece.
+type expiredListing struct {
+	found
+	topic image.Heading // before the listing; zero if nothing was listed
+	// above has the objects that end above the log start offset, by stage. They may be part of the log.
+	above [len(stages)][]segment.Key
+}
+
+func (c *Collector) listExpired(ctx context.Context, piece command.Garbage) (listed expiredListing, err error) {
 	img := c.options.Metadata.Image()
 	if _, deleted := img.Deleted(piece.Partition.ID); deleted {
-		return nil // it is collected after an undo
+		return listed, nil // it is collected after an undo
 	}
-	topic, found := img.HeadingByID(piece.Partition.ID)
-	if found { // else it goes with the topic
-		kinds := []segment.Kind{segment.KindSegment}
-		if piece.Whole {
-			kinds = append(kinds, segment.KindLeaf, segment.KindNode)
+	listed.found = found{partition: piece.Partition, collected: []command.CollectedObject{piece.Object()}}
+	topic, live := img.HeadingByID(piece.Partition.ID)
+	if !live {
+		return listed, nil // it goes with the topic
+	}
+	listed.topic = topic
+	kinds, clusters := stages[:1], topic.Origins
+	if piece.Whole {
+		kinds = stages[:]
+	}
+	if len(clusters) == 0 {
+		clusters = []kafka.UUID{c.options.ClusterID}
+	}
+	from, to := rangeOf(piece)
+	start := c.logStart(piece.Partition)
+	for stage, kind := range kinds {
+		visit := func(object objectstore.ObjectInfo) error {
+			key, err := segment.ParseKey(object.Key)
+			switch {
+			case err != nil:
+				return nil // nothing of ours: whoever put it there may take it away
+			case key.BaseOffset >= to:
+				return fs.SkipAll
+			case key.EndOffset <= min(to, start):
+				listed.keys[stage] = append(listed.keys[stage], object.Key)
+			case key.EndOffset <= to:
+				listed.above[stage] = append(listed.above[stage], key)
+			}
+			return nil
 		}
-		clusters := topic.Origins
-		if len(clusters) == 0 {
-			clusters = []kafka.UUID{c.options.ClusterID}
-		}
-		for _, kind := range kinds {
-			for _, cluster := range clusters {
-				keys, err := c.findExpired(ctx, segment.Folder(cluster, piece.Partition, kind), piece)
-				if err != nil {
-					return err
-				}
-				// While a topic is deleted, none of its objects are found in its log, although an undo needs them.
-				if now, live := c.options.Metadata.Image().HeadingByID(topic.ID); !live || now.FirstEpoch != topic.FirstEpoch {
-					return nil
-				}
-				if err := c.deleteAll(ctx, keys); err != nil {
-					return err
-				}
+		for _, cluster := range clusters {
+			folder := segment.Folder(cluster, piece.Partition, kind)
+			if err := c.options.Bucket.List(ctx, folder, segment.StartAfterIn(folder, from), visit); err != nil {
+				return listed, fmt.Errorf("find the expired segments of %s: %w", piece.Partition, err)
 			}
 		}
 	}
-	return c.forget(ctx, command.Collected{Objects: []command.CollectedObject{piece.Object()}})
+	return listed, nil
 }
 
-// findExpired returns the objects under a prefix whose ranges lie wholly in that of an expired piece.
-func (c *Collector) findExpired(ctx context.Context, folder string, piece command.Garbage) ([]string, error) {
-	from, to := rangeOf(piece)
-	start := c.logStart(piece.Partition)
-	var keys []string
-	var above []segment.Key
-	after := segment.StartAfterIn(folder, from)
-	err := c.options.Bucket.List(ctx, folder, after, func(object objectstore.ObjectInfo) error {
-		key, err := segment.ParseKey(object.Key)
-		switch {
-		case err != nil:
-			return nil // nothing of ours: whoever put it there may take it away
-		case key.BaseOffset >= to:
-			return fs.SkipAll
-		case key.EndOffset <= min(to, start):
-			keys = append(keys, object.Key)
-		case key.EndOffset <= to:
-			above = append(above, key)
+// confirmExpired decides which of the listed objects are garbage.
+func (c *Collector) confirmExpired(ctx context.Context, listed expiredListing) (found, error) {
+	if listed.topic.ID.IsZero() {
+		return listed.found, nil
+	}
+	for stage, above := range listed.above {
+		garbage, err := c.notOfTheLog(ctx, listed.partition, above)
+		if err != nil {
+			return found{}, fmt.Errorf("find the expired segments of %s: %w", listed.partition, err)
 		}
-		return nil
-	})
-	if err == nil {
-		above, err = c.notOfTheLog(ctx, piece.Partition, above)
+		for _, key := range garbage {
+			listed.keys[stage] = append(listed.keys[stage], key.String())
+		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("find the expired segments of %s: %w", piece.Partition, err)
+	// While a topic is deleted, none of its objects are found in its log, although an undo needs them.
+	now, live := c.options.Metadata.Image().HeadingByID(listed.topic.ID)
+	if !live || now.FirstEpoch != listed.topic.FirstEpoch {
+		return found{}, nil
 	}
-	for _, key := range above {
-		keys = append(keys, key.String())
-	}
-	return keys, nil
+	return listed.found, nil
 }
 
 // logStart is below everything that is part of a log; 0 if that is not known.
@@ -211,36 +210,25 @@ func (c *Collector) notOfTheLog(ctx context.Context, tp kafka.TopicIDPartition, 
 }
 
 // deleteLapsed looks for objects of uploads that can never be committed any more, and deletes them.
-func (c *Collector) deleteLapsed(ctx context.Context, tp kafka.TopicIDPartition, lapsed *lapsedUploads) error {
-	var objects []command.CollectedObject
-	news := false
-	for upload, last := range lapsed.uploads {
-		if last {
-			objects = append(objects, command.CollectedObject{Partition: tp, UploadID: upload})
+func (c *Collector) deleteLapsed(ctx context.Context, lapsed map[kafka.TopicIDPartition]*lapsedUploads) error {
+	var due []found
+	for tp, partition := range lapsed {
+		f, news := found{partition: tp}, false
+		for upload, last := range partition.uploads {
+			if f.uploads = append(f.uploads, upload); last {
+				f.collected = append(f.collected, command.CollectedObject{Partition: tp, UploadID: upload})
+			}
+			news = news || last || !c.listed[upload]
 		}
-		news = news || last || !c.listed[upload]
-	}
-	if !news { // all have been looked for once, and it is too early for the second time
-		return nil
-	}
-	keys, err := c.find(ctx, tp, lapsed)
-	if err != nil {
-		return err
-	}
-	if err := c.deleteAll(ctx, keys); err != nil {
-		return err
-	}
-	for upload := range lapsed.uploads {
-		c.listed[upload] = true
-	}
-	for len(objects) > 0 {
-		batch := objects[:min(len(objects), maxBatch)]
-		objects = objects[len(batch):]
-		if err := c.forget(ctx, command.Collected{Objects: batch}); err != nil {
-			return err
+		if news { // otherwise all have been looked for once, and it is too early for the second time
+			due = append(due, f)
 		}
 	}
-	return nil
+	return c.deleteFound(ctx, limit.Ordered(ctx, limit.Window[found]{Items: objectstore.MaxRequests}, limit.Each(due),
+		func(ctx context.Context, f found) (_ found, err error) {
+			f.keys[0], err = c.find(ctx, f.partition, lapsed[f.partition])
+			return f, err
+		}))
 }
 
 // find lists a partition from where the uploads were reserved and picks theirs, by upload id only.
@@ -280,42 +268,4 @@ func (c *Collector) forgetListed(garbage []command.Garbage) {
 		}
 	}
 	c.listed = kept
-}
-
-// deleteAll removes objects for good, as many at a time as a store takes.
-func (c *Collector) deleteAll(ctx context.Context, keys []string) error {
-	for len(keys) > 0 {
-		batch := keys[:min(len(keys), maxBatch)]
-		keys = keys[len(batch):]
-		if err := c.delete(ctx, batch); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// delete removes at most maxBatch objects for good, if this part of the bucket is still the cluster's own and this node
-// its controller.
-func (c *Collector) delete(ctx context.Context, keys []string) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	if err := c.checkClaim(ctx); err != nil {
-		return err
-	}
-	if err := c.checkReign(); err != nil {
-		return err
-	}
-	c.metrics.requests.Inc()
-	if err := c.options.Bucket.Delete(ctx, keys...); err != nil {
-		return fmt.Errorf("delete %d objects: %w", len(keys), err)
-	}
-	c.metrics.deleted.Add(float64(len(keys)))
-	for _, key := range keys {
-		c.options.Logger.Debug("deleted object", "key", key)
-		if c.options.ObjectDeleted != nil {
-			c.options.ObjectDeleted(key)
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -60,26 +61,28 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 		return 0, err
 	}
 	nextMs = never
+	var due []command.DeletedTopic
 	for _, topic := range topics {
-		if topic.Kept {
-			continue
+		switch at := topic.ElapsedMs + c.options.Grace.Milliseconds(); {
+		case topic.Kept:
+		case at > r.nowMs:
+			nextMs = min(nextMs, at)
+		case topic.Index > r.settled || r.topicPinned(topic.ID):
+			// a checkpoint or the end of a pin lets it go, not time
+		default:
+			due = append(due, topic)
 		}
-		// Until the later of the two has passed, a reader may hold an object and an upload may still land.
-		quiet := topic.ElapsedMs + max(c.options.Grace, c.options.UploadDeadline).Milliseconds()
-		if due := topic.ElapsedMs + c.options.Grace.Milliseconds(); due > r.nowMs {
-			nextMs = min(nextMs, due)
-			continue
-		}
-		if topic.Index > r.settled || r.topicPinned(topic.ID) {
-			continue // a checkpoint or the end of a pin lets it go, not time
-		}
-		if err := c.deleteTopic(ctx, topic); err != nil {
+	}
+	window := limit.Window[command.DeletedTopic]{Items: objectstore.MaxRequests} // each holds maxBatch keys
+	for topic, err := range limit.Ordered(ctx, window, limit.Each(due), c.deleteTopic) {
+		if err != nil {
 			if err := c.skip(ctx, err); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		if quiet > r.nowMs {
+		// Until the later of the two has passed, a reader may hold an object and an upload may still land.
+		if quiet := topic.ElapsedMs + max(c.options.Grace, c.options.UploadDeadline).Milliseconds(); quiet > r.nowMs {
 			nextMs = min(nextMs, quiet)
 			continue
 		}
@@ -93,17 +96,17 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 }
 
 // deleteTopic deletes the topic's objects, a listing's worth at a time, until a listing finds none.
-func (c *Collector) deleteTopic(ctx context.Context, topic command.DeletedTopic) error {
+func (c *Collector) deleteTopic(ctx context.Context, topic command.DeletedTopic) (command.DeletedTopic, error) {
 	clusters := topic.Origins
 	if len(clusters) == 0 {
 		clusters = []kafka.UUID{c.options.ClusterID}
 	}
 	for _, cluster := range clusters {
 		if err := c.deleteFolder(ctx, segment.TopicPrefix(cluster, topic.ID)); err != nil {
-			return fmt.Errorf("delete the remaining objects of topic %s: %w", topic.Name, err)
+			return topic, fmt.Errorf("delete the remaining objects of topic %s: %w", topic.Name, err)
 		}
 	}
-	return nil
+	return topic, nil
 }
 
 func (c *Collector) deleteFolder(ctx context.Context, folder string) error {

@@ -1,0 +1,121 @@
+package gc
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// maxBatch is how many objects S3 deletes at once; as many are then forgotten by one command.
+const maxBatch = 1000
+
+// stages is the order of deletion within a part of a manifest: segments go before the leaves that list them, and these
+// before nodes.
+var stages = [...]segment.Kind{segment.KindSegment, segment.KindLeaf, segment.KindNode}
+
+// found is garbage of one partition that may be deleted now.
+type found struct {
+	partition kafka.TopicIDPartition
+	keys      [len(stages)][]string     // each list is deleted before the next
+	collected []command.CollectedObject // what the metadata forgets after that
+	uploads   []kafka.UUID              // lapsed ones that were looked for
+}
+
+// deleteFound deletes garbage in batches that share their requests and commands.
+func (c *Collector) deleteFound(ctx context.Context, all iter.Seq2[found, error]) error {
+	var batch []found
+	size := 0
+	for f, err := range all {
+		if err != nil {
+			if err := c.skip(ctx, err); err != nil {
+				return err
+			}
+			continue
+		}
+		batch, size = append(batch, f), size+max(len(f.keys[0]), len(f.collected), 1)
+		if size >= maxBatch {
+			if err := c.deleteBatch(ctx, batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
+		}
+	}
+	return c.deleteBatch(ctx, batch)
+}
+
+// deleteBatch returns an error only if all further deletions would fail too.
+func (c *Collector) deleteBatch(ctx context.Context, batch []found) error {
+	err := c.deleteTogether(ctx, batch)
+	if err == nil || c.allFail(ctx) {
+		return err
+	}
+	// One partition's prefix must not keep the objects of the others in the bucket.
+	byPartition := map[kafka.TopicIDPartition][]found{}
+	for _, f := range batch {
+		byPartition[f.partition] = append(byPartition[f.partition], f)
+	}
+	for _, own := range byPartition {
+		if len(byPartition) > 1 {
+			err = c.deleteTogether(ctx, own)
+		}
+		if err := c.skip(ctx, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Collector) deleteTogether(ctx context.Context, batch []found) error {
+	for stage := range stages {
+		var keys []string
+		for _, f := range batch {
+			keys = append(keys, f.keys[stage]...)
+		}
+		for some := range slices.Chunk(keys, maxBatch) {
+			if err := c.delete(ctx, some); err != nil {
+				return err
+			}
+		}
+	}
+	var collected []command.CollectedObject
+	for _, f := range batch {
+		collected = append(collected, f.collected...)
+		for _, upload := range f.uploads {
+			c.listed[upload] = true
+		}
+	}
+	for some := range slices.Chunk(collected, maxBatch) {
+		if err := c.forget(ctx, command.Collected{Objects: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// delete removes at most maxBatch objects for good, if this part of the bucket is still the cluster's own and this node
+// its controller.
+func (c *Collector) delete(ctx context.Context, keys []string) error {
+	if err := c.checkClaim(ctx); err != nil {
+		return err
+	}
+	if err := c.checkReign(); err != nil {
+		return err
+	}
+	c.metrics.requests.Inc()
+	if err := c.options.Bucket.Delete(ctx, keys...); err != nil {
+		return fmt.Errorf("delete %d objects: %w", len(keys), err)
+	}
+	c.metrics.deleted.Add(float64(len(keys)))
+	for _, key := range keys {
+		c.options.Logger.Debug("deleted object", "key", key)
+		if c.options.ObjectDeleted != nil {
+			c.options.ObjectDeleted(key)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package gc
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+var kindsOfGarbage = []string{"removed segments", "expired leaves", "expired reservations", "deleted topics"}
+
+// collectAll returns how long a round takes for topics of one partition whose objects are all garbage of one kind.
+func collectAll(t *testing.T, kind string, topics, objects int, store objectstore.Fault) time.Duration {
+	node, memory := knows(1), objectstore.NewMemory()
+	node.term.Store(1)
+	node.garbage = nil
+	source := withDeleted{view: node}
+	for i := range topics {
+		tp := kafka.TopicIDPartition{ID: kafka.TopicID{2, byte(i), byte(i >> 8)}}
+		node.image = node.image.WithTopic(&image.Topic{ID: tp.ID, Name: tp.ID.String(), Partitions: []*image.Partition{{
+			Tier: &image.TierState{Start: int64(objects), End: int64(objects)},
+		}}})
+		if kind == "deleted topics" {
+			source.topics = append(source.topics, command.DeletedTopic{ID: tp.ID})
+		}
+		for offset := range int64(objects) {
+			key := segment.Key{
+				Kind: segment.KindSegment, ClusterID: cluster, Partition: tp, BaseOffset: offset, EndOffset: offset + 1,
+				UploadID: kafka.NewUUID(),
+			}
+			if err := memory.Put(t.Context(), key.String(), strings.NewReader("x"), 1, objectstore.PutOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			piece := command.Garbage{Partition: tp, UploadID: key.UploadID, BaseOffset: offset, EndOffset: offset + 1}
+			switch {
+			case kind == "removed segments":
+				piece.Kind = command.RemovedSegment
+			case kind == "expired reservations":
+				piece.Kind = command.LapsedUpload
+			case kind == "expired leaves" && offset%64 == 0:
+				piece.Kind, piece.Whole = command.ExpiredTree, true
+				piece.Tree = command.Reference{Level: 1, BaseOffset: offset, EndOffset: offset + 64}
+			default:
+				continue
+			}
+			node.garbage = append(node.garbage, piece)
+		}
+	}
+	c := node.collector(1, objectstore.NewFaulty(memory, nil, objectstore.Rule{When: objectstore.Always(), Then: store}))
+	c.options.Source = source
+	begun := time.Now()
+	_, err := c.round(t.Context())
+	if left := len(stored(t, memory)); err != nil || left > 0 || node.collected.Load() != int64(len(node.garbage)) {
+		t.Errorf("%s: %d objects are left, and %d pieces were collected: %v", kind, left, node.collected.Load(), err)
+	}
+	return time.Since(begun)
+}
+
+func TestCollectionTakesFewRoundTrips(t *testing.T) {
+	const roundTrip = 30 * time.Millisecond
+	for _, kind := range kindsOfGarbage {
+		for topics, objects := range map[int]int{128: 5, 1: 2500} {
+			synctest.Test(t, func(t *testing.T) {
+				if took := collectAll(t, kind, topics, objects, objectstore.Delay(roundTrip)); took > 8*roundTrip {
+					t.Errorf("%s of %d topics took %d round trips", kind, topics, took/roundTrip)
+				}
+			})
+		}
+	}
+}
