@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -19,32 +20,6 @@ import (
 
 func tiered(topic *image.Topic) bool {
 	return slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
-}
-
-// verify goes on with the verification under way until it is done.
-func (v *Verifier) verify(ctx context.Context) error {
-	if err := v.compareMetadata(ctx); err != nil {
-		return err
-	}
-	at := v.Progress()
-	todo := v.partitions(at.Request)
-	v.note(func(p *Progress) { p.Partitions, p.Err = len(todo), "" })
-	cursor := kafka.TopicIDPartition{ID: at.Topic, Partition: at.Partition}
-	for done, tp := range todo {
-		offset := int64(0)
-		switch order := comparePartitions(tp, cursor); {
-		case order < 0:
-			continue
-		case order == 0:
-			offset = at.Offset
-		}
-		v.note(func(p *Progress) { p.Verified = done })
-		if err := v.verifyPartition(ctx, tp, offset); err != nil {
-			return err
-		}
-	}
-	v.note(func(p *Progress) { p.Verified = len(todo) })
-	return nil
 }
 
 // partitions lists what a request is about, in the order in which it is verified: one that a restart does not change.
@@ -79,44 +54,48 @@ func (v *Verifier) note(change func(*Progress)) {
 // store lists at once.
 const windowItems = 1000
 
-// partition is one while it is verified.
+// partition is one while it is verified. Until its turn, it keeps its results to itself, so that the progress never has
+// results from beyond the place at which a restart resumes.
 type partition struct {
 	*Verifier
-	tp    kafka.TopicIDPartition
-	topic *image.Topic
+	tp     kafka.TopicIDPartition
+	topic  *image.Topic
+	depth  Depth
+	offset int64 // where the next window starts
+	done   bool
+
+	hasTurn  bool
+	objects  int64     // that were verified before its turn
+	findings []Finding // of those
 }
 
-// verifyPartition verifies a partition from an offset on. One that has gone meanwhile has nothing to verify.
-func (v *Verifier) verifyPartition(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error {
-	topic, found := v.options.Metadata.Image().TopicByID(tp.ID)
-	if !found {
+// verifyWindow verifies the next objects. A partition that has gone meanwhile has nothing to verify.
+func (p *partition) verifyWindow(ctx context.Context) error {
+	tree, err := p.options.Manifests.Get(ctx, p.tp)
+	if p.done = errors.Is(err, kafka.NotLeaderOrFollower); p.done {
 		return nil
 	}
-	p := &partition{Verifier: v, tp: tp, topic: topic}
-	for more := true; more; {
-		tree, err := v.options.Manifests.Get(ctx, tp)
-		if errors.Is(err, kafka.NotLeaderOrFollower) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("verify %s-%d: %w", topic.Name, tp.Partition, err)
-		}
-		next, end, err := p.window(ctx, tree, offset)
-		if err != nil {
-			return fmt.Errorf("verify %s-%d from offset %d: %w", topic.Name, tp.Partition, offset, err)
-		}
-		offset, more = next, !end
-		v.mu.Lock()
-		v.progress.Topic, v.progress.Partition, v.progress.Offset = tp.ID, tp.Partition, offset
-		if end {
-			v.progress.Partition, v.progress.Offset = tp.Partition+1, 0
-		}
-		if ctx.Err() == nil {
-			v.save()
-		}
-		v.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("verify %s-%d: %w", p.topic.Name, p.tp.Partition, err)
 	}
-	return ctx.Err()
+	next, end, err := p.window(ctx, tree, p.offset)
+	if err != nil {
+		return fmt.Errorf("verify %s-%d from offset %d: %w", p.topic.Name, p.tp.Partition, p.offset, err)
+	}
+	p.offset, p.done = next, end
+	return nil
+}
+
+// check runs a check of several items at a time, and reports their findings in order.
+func check[T any](ctx context.Context, p *partition, items []T, one func(context.Context, T) ([]Finding, error)) error {
+	window := limit.Window[T]{Items: objectstore.MaxRequests}
+	for findings, err := range limit.Ordered(ctx, window, limit.Each(items), one) {
+		if err != nil {
+			return err
+		}
+		p.report(findings...)
+	}
+	return nil
 }
 
 // window verifies the objects that begin at an offset or above, as many as fit, and tells where the next ones begin.
@@ -125,7 +104,7 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	var segments []command.SegmentEntry
 	next, end = tree.End, true
 	// A sealed part still lists the segments below the log start offset, which garbage collection deletes.
-	for item, err := range tree.Walk(ctx, max(from, tree.Start), tree.End) {
+	for item, err := range tree.Scan(ctx, max(from, tree.Start), tree.End) {
 		if err != nil && !manifest.IsDamaged(err) {
 			return 0, false, err
 		}
@@ -154,84 +133,100 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	if err := p.findLost(ctx, tree, segments); err != nil {
 		return 0, false, err
 	}
-	if p.Progress().Depth == Listing {
+	if p.depth == Listing {
 		return next, end, nil
 	}
-	for _, entry := range segments {
-		if err := p.examine(ctx, tree.Key(entry).String(), entry); err != nil {
-			return 0, false, err
-		}
-	}
-	return next, end, nil
+	return next, end, check(ctx, p, segments, func(ctx context.Context, entry command.SegmentEntry) ([]Finding, error) {
+		return p.examine(ctx, tree.Key(entry).String(), entry)
+	})
 }
 
 // findLost reports the lost offsets of some segments.
 func (p *partition) findLost(ctx context.Context, tree *manifest.Tree, segments []command.SegmentEntry) error {
-	for _, entry := range segments {
-		if !manifest.HasLost(entry) {
-			continue
+	complete := func(entry command.SegmentEntry) bool { return !manifest.HasLost(entry) }
+	segments = slices.DeleteFunc(slices.Clone(segments), complete)
+	return check(ctx, p, segments, func(ctx context.Context, entry command.SegmentEntry) ([]Finding, error) {
+		leave, err := p.reserve(ctx, int64(entry.TailBytes))
+		if err != nil {
+			return nil, err
 		}
+		defer leave()
 		key := tree.Key(entry).String()
 		ranges, err := tree.Lost(ctx, max(entry.BaseOffset, tree.ShownStart), entry.EndOffset)
 		if errors.Is(err, objectstore.ErrUnavailable) || ctx.Err() != nil {
-			return cmp.Or(err, ctx.Err())
+			return nil, cmp.Or(err, ctx.Err())
 		}
+		var findings []Finding
 		if err != nil {
-			p.find(Lost, entry, key, "some of its offsets are lost: "+err.Error())
+			findings = p.finding(Lost, entry, key, "some of its offsets are lost: "+err.Error())
 		}
 		for _, lost := range ranges {
-			p.report(Finding{
+			findings = append(findings, Finding{
 				Kind: Lost, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: lost.BaseOffset,
 				EndOffset: lost.EndOffset, Key: key, Detail: lost.String(),
 			})
 		}
-	}
-	return nil
+		return findings, nil
+	})
 }
 
 // compare holds a window of the manifest against listings: those of all clusters that have written to the topic.
 func (p *partition) compare(ctx context.Context, wanted map[string]command.Item, from, to int64,
 ) error {
-	seen := map[string]bool{}
-	var unknown []segment.Key
 	clusters := p.topic.Origins
 	if len(clusters) == 0 {
 		clusters = []kafka.UUID{p.options.ClusterID}
 	}
+	var folders []string
 	for _, cluster := range clusters {
 		for _, kind := range []segment.Kind{segment.KindSegment, segment.KindLeaf, segment.KindNode} {
-			folder := segment.Folder(cluster, p.tp, kind)
-			err := p.options.Bucket.List(ctx, folder, segment.StartAfterIn(folder, from),
-				func(object objectstore.ObjectInfo) error {
-					key, err := segment.ParseKey(object.Key)
-					if err == nil && key.BaseOffset >= to {
-						return fs.SkipAll
-					}
-					item, known := wanted[object.Key]
-					switch {
-					case known:
-						seen[object.Key] = true
-						p.checkSize(item, object)
-					case err == nil:
-						unknown = append(unknown, key)
-					}
-					return nil
-				})
-			if err != nil {
-				return err
+			folders = append(folders, segment.Folder(cluster, p.tp, kind))
+		}
+	}
+	list := func(ctx context.Context, folder string) ([]objectstore.ObjectInfo, error) {
+		return p.list(ctx, folder, from, to)
+	}
+	unseen := maps.Clone(wanted)
+	var unknown []segment.Key
+	window := limit.Window[string]{Items: foldersAtOnce}
+	for objects, err := range limit.Ordered(ctx, window, limit.Each(folders), list) {
+		if err != nil {
+			return err
+		}
+		for _, object := range objects {
+			if item, known := wanted[object.Key]; known {
+				delete(unseen, object.Key)
+				p.checkSize(item, object)
+			} else if key, err := segment.ParseKey(object.Key); err == nil {
+				unknown = append(unknown, key)
 			}
 		}
 	}
-	p.metrics.objects.Add(float64(len(wanted)))
-	p.note(func(progress *Progress) { progress.Objects += int64(len(wanted)) })
-	for name, item := range wanted {
-		if !seen[name] {
-			if err := p.confirmMissing(ctx, name, item); err != nil {
-				return err
-			}
-		}
+	p.count(int64(len(wanted)))
+	err := check(ctx, p, slices.Sorted(maps.Keys(unseen)), func(ctx context.Context, name string) ([]Finding, error) {
+		return p.confirmMissing(ctx, name, unseen[name])
+	})
+	if err != nil {
+		return err
 	}
 	return p.confirmUnknown(ctx, unknown)
+}
+
+// foldersAtOnce are the folders that one cluster has for a partition.
+const foldersAtOnce = 3
+
+// list returns the objects of a folder that start in a range.
+func (p *partition) list(ctx context.Context, folder string, from, to int64) (found []objectstore.ObjectInfo, _ error) {
+	err := p.options.Bucket.List(ctx, folder, segment.StartAfterIn(folder, from),
+		func(object objectstore.ObjectInfo) error {
+			if key, err := segment.ParseKey(object.Key); err == nil && key.BaseOffset >= to {
+				return fs.SkipAll
+			} else if err == nil {
+				found = append(found, object)
+			}
+			return nil
+		})
+	return found, err
 }
 
 func (p *partition) checkSize(item command.Item, object objectstore.ObjectInfo) {
@@ -243,25 +238,24 @@ func (p *partition) checkSize(item command.Item, object objectstore.ObjectInfo) 
 		size = int64(item.SealedBytes)
 	}
 	if size != object.Size {
-		p.find(Size, item, object.Key, fmt.Sprintf("it has %d bytes, expected %d", object.Size, size))
+		p.report(p.finding(Size, item, object.Key, fmt.Sprintf("it has %d bytes, expected %d", object.Size, size))...)
 	}
 }
 
 // confirmMissing asks for an object by its name, since a listing may be stale, and whether it is still part of the log.
-func (p *partition) confirmMissing(ctx context.Context, name string, item command.Item) error {
+func (p *partition) confirmMissing(ctx context.Context, name string, item command.Item) ([]Finding, error) {
 	_, err := p.options.Bucket.Stat(ctx, name)
 	if err == nil || !errors.Is(err, objectstore.ErrNotFound) {
-		return err
+		return nil, err
 	}
 	key, err := segment.ParseKey(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	still, err := p.stillListed(ctx, key)
-	if still && err == nil {
-		p.find(Missing, item, name, "it is listed in the manifest but missing from the bucket")
+	if still, err := p.stillListed(ctx, key); !still || err != nil {
+		return nil, err
 	}
-	return err
+	return p.finding(Missing, item, name, "it is listed in the manifest but missing from the bucket"), nil
 }
 
 // confirmUnreadable reports a manifest object that cannot be read. If it has been replaced and deleted since the window
@@ -276,7 +270,7 @@ func (p *partition) confirmUnreadable(ctx context.Context, key segment.Key, item
 			return fmt.Errorf("the manifest has changed: %w", cause)
 		}
 	}
-	p.find(Manifest, item, key.String(), cause.Error())
+	p.report(p.finding(Manifest, item, key.String(), cause.Error())...)
 	return nil
 }
 
@@ -298,16 +292,38 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 	if len(keys) == 0 {
 		return nil
 	}
-	if err := p.options.Metadata.WaitReady(ctx); err != nil {
-		return err
-	}
-	reserved, err := p.options.Metadata.Reserved(p.tp)
+	keys, err := p.unreferenced(ctx, keys)
 	if err != nil {
 		return err
+	}
+	return check(ctx, p, keys, func(ctx context.Context, key segment.Key) ([]Finding, error) {
+		_, err := p.options.Bucket.Stat(ctx, key.String())
+		if errors.Is(err, objectstore.ErrNotFound) {
+			return nil, nil // it was garbage, and has just gone
+		}
+		return []Finding{{
+			Kind: Unknown, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: key.BaseOffset,
+			EndOffset: key.EndOffset, Key: key.String(), Detail: "nothing refers to it",
+		}}, err
+	})
+}
+
+// unreferenced returns the keys that are neither reserved, nor garbage, nor in the manifest.
+func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unknown []segment.Key, err error) {
+	if err := p.options.Metadata.WaitReady(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.garbage.Enter(ctx); err != nil {
+		return nil, err
+	}
+	defer p.garbage.Leave()
+	reserved, err := p.options.Metadata.Reserved(p.tp)
+	if err != nil {
+		return nil, err
 	}
 	garbage, err := p.options.Metadata.Garbage()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, key := range keys {
 		isGarbage := slices.ContainsFunc(garbage, func(piece command.Garbage) bool { return p.waits(piece, key) })
@@ -316,25 +332,13 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 		}
 		known, err := p.options.Manifests.Has(ctx, key)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if known {
-			continue
+		if !known {
+			unknown = append(unknown, key)
 		}
-		text := key.String()
-		_, err = p.options.Bucket.Stat(ctx, text)
-		if errors.Is(err, objectstore.ErrNotFound) {
-			continue // it was garbage, and has just gone
-		}
-		if err != nil {
-			return err
-		}
-		p.report(Finding{
-			Kind: Unknown, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: key.BaseOffset,
-			EndOffset: key.EndOffset, Key: text, Detail: "nothing refers to it",
-		})
 	}
-	return nil
+	return unknown, nil
 }
 
 // waits tells whether a piece of garbage is about an object.
@@ -354,55 +358,36 @@ func (p *partition) waits(piece command.Garbage, key segment.Key) bool {
 	return piece.UploadID == key.UploadID
 }
 
-// examine looks into a segment.
-func (p *partition) examine(ctx context.Context, key string, entry command.SegmentEntry) error {
-	var tail *segment.Tail
-	var err error
-	if p.Progress().Depth == Data {
-		tail, err = p.codec.Verify(ctx, &objectReader{p: p, ctx: ctx, key: key, size: entry.ObjectBytes}, entry.ObjectBytes)
-	} else {
-		tail, err = segment.ReadTail(ctx, p.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
-		p.read(int64(entry.TailBytes))
-	}
-	switch {
-	case segment.IsCorrupt(err), errors.Is(err, io.ErrUnexpectedEOF):
-		p.find(Damaged, entry, key, err.Error())
-		return nil
-	case errors.Is(err, objectstore.ErrArchived):
-		p.find(Missing, entry, key, err.Error())
-		return nil
-	case errors.Is(err, objectstore.ErrNotFound):
-		return nil // the listing has told, or it was collected meanwhile
-	case err != nil:
-		return err
-	}
-	if told := tail.Entry(); !sameSegment(told, entry) || tail.Partition != p.tp {
-		p.find(Damaged, entry, key, fmt.Sprintf("its tail describes %+v, but the manifest lists %+v", told, entry))
-	}
-	return nil
-}
-
-func sameSegment(a, b command.SegmentEntry) bool {
-	a.Flags, b.Flags = a.Flags&0xff, b.Flags&0xff // the rest says whose the object is
-	return a == b
-}
-
-// read accounts for bytes that were read.
-func (p *partition) read(bytes int64) {
-	p.metrics.bytes.Add(float64(bytes))
-	p.note(func(progress *Progress) { progress.Bytes += bytes })
-}
-
-func (p *partition) find(kind Kind, item command.Item, key, detail string) {
+func (p *partition) finding(kind Kind, item command.Item, key, detail string) []Finding {
 	summary := item.Summary()
-	p.report(Finding{
+	return []Finding{{
 		Kind: kind, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: summary.BaseOffset,
 		EndOffset: summary.EndOffset, Key: key, Detail: detail,
-	})
+	}}
 }
 
-// report takes in a finding. The same one may come again when a window is looked at once more.
-func (p *partition) report(finding Finding) {
+// count accounts for objects that were compared with a listing.
+func (p *partition) count(objects int64) {
+	if !p.hasTurn {
+		p.objects += objects
+		return
+	}
+	p.metrics.objects.Add(float64(objects))
+	p.note(func(progress *Progress) { progress.Objects += objects })
+}
+
+func (p *partition) report(findings ...Finding) {
+	if !p.hasTurn {
+		p.findings = append(p.findings, findings...)
+		return
+	}
+	for _, finding := range findings {
+		p.publish(finding)
+	}
+}
+
+// publish takes in a finding. The same one may come again when a window is looked at once more.
+func (p *partition) publish(finding Finding) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	same := func(f Finding) bool { return f.Kind == finding.Kind && f.Key == finding.Key }
@@ -418,51 +403,4 @@ func (p *partition) report(finding Finding) {
 	}
 	p.options.Logger.Error("bucket verification found a problem", "finding", string(finding.Kind), "key", finding.Key,
 		"detail", finding.Detail)
-}
-
-// blockBytes is how much of an object is read at once.
-const blockBytes = 8 << 20
-
-// objectReader reads an object block by block within the budget.
-type objectReader struct {
-	p     *partition
-	ctx   context.Context
-	key   string
-	size  int64
-	block []byte
-	at    int64 // where block begins
-}
-
-// ReadAt implements io.ReaderAt.
-func (r *objectReader) ReadAt(dst []byte, position int64) (n int, err error) {
-	for n < len(dst) {
-		if position >= r.size {
-			return n, io.EOF
-		}
-		if position < r.at || position >= r.at+int64(len(r.block)) {
-			if err := r.load(position); err != nil {
-				return n, err
-			}
-		}
-		copied := copy(dst[n:], r.block[position-r.at:])
-		n, position = n+copied, position+int64(copied)
-	}
-	return n, nil
-}
-
-func (r *objectReader) load(position int64) error {
-	want := int(min(blockBytes, r.size-position))
-	if _, err := r.p.budget.Spend(r.ctx, int64(want)); err != nil {
-		return err
-	}
-	if cap(r.block) < want {
-		r.block = make([]byte, want)
-	}
-	r.block, r.at = r.block[:want], position
-	if _, err := r.p.options.Bucket.Get(r.ctx, r.key, position, r.block); err != nil {
-		r.block = r.block[:0]
-		return err
-	}
-	r.p.read(int64(want))
-	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
@@ -142,6 +143,8 @@ type Verifier struct {
 	options Options
 	metrics metrics
 	budget  *limit.Bytes
+	memory  *semaphore.Weighted // of readsBytes
+	garbage *limit.Gate         // for one copy of the list of garbage
 	codec   *segment.Codec
 	wake    chan struct{} // has room for one: there may be something new to do
 
@@ -150,11 +153,15 @@ type Verifier struct {
 	stop     context.CancelFunc // ends the verification under way; nil if there is none
 }
 
+// flow is the key of a verification's requests.
+type flow struct{}
+
 // New makes a Verifier.
 func New(options Options) *Verifier {
 	return &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
 		budget: limit.NewBytes(float64(options.BytesPerSecond)), codec: segment.NewCodec(options.Heavy),
+		memory: semaphore.NewWeighted(readsBytes), garbage: limit.NewGate(1),
 	}
 }
 
@@ -230,6 +237,7 @@ const retryAfter = 30 * time.Second
 
 // Run verifies until ctx ends. A verification that a stop has interrupted goes on where it was.
 func (v *Verifier) Run(ctx context.Context) {
+	ctx = objectstore.WithFlow(ctx, flow{})
 	v.load()
 	for ctx.Err() == nil {
 		wait := v.step(ctx)

@@ -1,0 +1,163 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// readsBytes bounds the memory of all objects that are examined at a time.
+	readsBytes = 64 << 20
+	// minReadBytes covers the buffers for a small object.
+	minReadBytes = 512 << 10
+	// An object is read in blocks, so many at a time.
+	blockBytes, blocksAtOnce = 2 << 20, 8
+)
+
+// reserve waits for the memory to read so many bytes.
+func (v *Verifier) reserve(ctx context.Context, bytes int64) (leave func(), err error) {
+	bytes = min(max(bytes, minReadBytes), readsBytes)
+	return func() { v.memory.Release(bytes) }, v.memory.Acquire(ctx, bytes)
+}
+
+// examine looks into a segment.
+func (p *partition) examine(ctx context.Context, key string, entry command.SegmentEntry) ([]Finding, error) {
+	tail, err := p.readTail(ctx, key, entry)
+	switch {
+	case segment.IsCorrupt(err), errors.Is(err, io.ErrUnexpectedEOF):
+		return p.finding(Damaged, entry, key, err.Error()), nil
+	case errors.Is(err, objectstore.ErrArchived):
+		return p.finding(Missing, entry, key, err.Error()), nil
+	case errors.Is(err, objectstore.ErrNotFound):
+		return nil, nil // the listing has told, or it was collected meanwhile
+	case err != nil:
+		return nil, err
+	}
+	if told := tail.Entry(); !sameSegment(told, entry) || tail.Partition != p.tp {
+		detail := fmt.Sprintf("its tail describes %+v, but the manifest lists %+v", told, entry)
+		return p.finding(Damaged, entry, key, detail), nil
+	}
+	return nil, nil
+}
+
+// readTail returns the tail of a segment. At depth Data, it also verifies the rest.
+func (p *partition) readTail(ctx context.Context, key string, entry command.SegmentEntry) (*segment.Tail, error) {
+	bytes := int64(entry.TailBytes)
+	if p.depth == Data {
+		bytes += min(entry.DataBytes, blockBytes*blocksAtOnce)
+	}
+	leave, err := p.reserve(ctx, bytes)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if p.depth != Data {
+		defer p.read(bytes)
+		return segment.ReadTail(ctx, p.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
+	}
+	r := &objectReader{verifier: p.Verifier, ctx: ctx, key: key, size: entry.ObjectBytes}
+	if r.size > blockBytes {
+		r.end.position = max(r.size-int64(entry.TailBytes), 0)
+	}
+	if r.end, err = r.get(ctx, span{r.end.position, r.size}); err != nil {
+		return nil, err
+	}
+	window := limit.Window[span]{Items: blocksAtOnce}
+	var stop func()
+	r.next, stop = iter.Pull2(limit.Ordered(ctx, window, r.spans, r.get))
+	defer stop()
+	return p.codec.Verify(ctx, r, r.size)
+}
+
+func sameSegment(a, b command.SegmentEntry) bool {
+	a.Flags, b.Flags = a.Flags&0xff, b.Flags&0xff // the rest says whose the object is
+	return a == b
+}
+
+// read accounts for bytes that were read.
+func (v *Verifier) read(bytes int64) {
+	v.metrics.bytes.Add(float64(bytes))
+	v.note(func(progress *Progress) { progress.Bytes += bytes })
+}
+
+type span struct{ from, to int64 }
+
+type block struct {
+	position int64
+	data     []byte
+}
+
+func (b block) endPosition() int64 { return b.position + int64(len(b.data)) }
+
+// objectReader reads an object within the budget. It expects the data to be read in order, and reads ahead.
+type objectReader struct {
+	verifier *Verifier
+	ctx      context.Context
+	key      string
+	size     int64
+	end      block // the tail, or all of a small object
+	current  block
+	next     func() (block, error, bool)
+}
+
+// spans yields the blocks before the end.
+func (r *objectReader) spans(yield func(span, error) bool) {
+	for from := int64(0); from < r.end.position; from += blockBytes {
+		if !yield(span{from, min(from+blockBytes, r.end.position)}, nil) {
+			return
+		}
+	}
+}
+
+// ReadAt implements io.ReaderAt.
+func (r *objectReader) ReadAt(dst []byte, position int64) (n int, err error) {
+	for n < len(dst) {
+		if position >= r.size {
+			return n, io.EOF
+		}
+		b, err := r.blockAt(span{position, min(position+int64(len(dst)-n), r.size)})
+		if err != nil {
+			return n, err
+		}
+		copied := copy(dst[n:], b.data[position-b.position:])
+		n, position = n+copied, position+int64(copied)
+	}
+	return n, nil
+}
+
+// blockAt returns a block that has the start of a span.
+func (r *objectReader) blockAt(s span) (block, error) {
+	switch {
+	case s.from >= r.end.position:
+		return r.end, nil
+	case s.from == r.current.endPosition():
+		next, err, _ := r.next()
+		if err != nil {
+			return block{}, err
+		}
+		r.current = next
+	case s.from < r.current.position || s.from > r.current.endPosition():
+		return r.get(r.ctx, s)
+	}
+	return r.current, nil
+}
+
+func (r *objectReader) get(ctx context.Context, s span) (block, error) {
+	if _, err := r.verifier.budget.Spend(ctx, s.to-s.from); err != nil {
+		return block{}, err
+	}
+	data := make([]byte, s.to-s.from)
+	if _, err := r.verifier.options.Bucket.Get(ctx, r.key, s.from, data); err != nil {
+		return block{}, err
+	}
+	r.verifier.read(s.to - s.from)
+	return block{s.from, data}, nil
+}
