@@ -19,6 +19,12 @@ type Log interface {
 	Transactions
 }
 
+// Prefetcher is a Log whose segments are slow to open.
+type Prefetcher interface {
+	// ReadAhead announces that segments will be opened in order, one at a time, up to an offset, until stop is called.
+	ReadAhead(endOffset int64) (stop func())
+}
+
 // Transactions is what a log knows of the producers that wrote to it.
 type Transactions interface {
 	// AbortedTransactions lists the aborted transactions that overlap [start, end), by their first offsets; the end is

@@ -139,6 +139,7 @@ func (p *pass) mapSegments(ctx context.Context) (full bool, err error) {
 		return false, err
 	}
 	tracked := newTransactions(aborted, p.stats.StartOffset)
+	defer p.readAhead(p.stats.TargetOffset)()
 	for _, s := range p.state.Segments {
 		if s.EndOffset <= p.stats.StartOffset || s.BaseOffset >= p.stats.TargetOffset {
 			continue
@@ -210,6 +211,13 @@ func (p *pass) hashKeys() (known int) {
 		known++
 	}
 	return known
+}
+
+func (p *pass) readAhead(endOffset int64) (stop func()) {
+	if log, prefetches := p.log.(Prefetcher); prefetches {
+		return log.ReadAhead(endOffset)
+	}
+	return func() {}
 }
 
 // eachBatch visits the batches of a segment.

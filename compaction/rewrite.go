@@ -50,6 +50,7 @@ func (p *pass) rewrite(ctx context.Context) error {
 		horizon:      later(p.opts.Now, p.state.Settings.DeleteRetentionMs),
 		left:         storage.Leftovers{FirstDue: math.MaxInt64, LastDue: math.MaxInt64, Held: math.MaxInt64},
 	}
+	defer p.readAhead(end)()
 	for _, segments := range groups {
 		if err := p.rewriteGroup(ctx, segments); err != nil {
 			return err

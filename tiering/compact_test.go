@@ -54,6 +54,7 @@ func (b *broker) rewrite(first, end int64, step func(name string) error) error {
 		if err != nil {
 			return err
 		}
+		defer source.Close()
 		for {
 			batch, err := source.Next()
 			if errors.Is(err, io.EOF) {
@@ -66,7 +67,6 @@ func (b *broker) rewrite(first, end int64, step func(name string) error) error {
 				return err
 			}
 		}
-		source.Close()
 	}
 	return sink.Commit()
 }

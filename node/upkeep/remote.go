@@ -17,7 +17,10 @@ type compactedTier struct {
 	deferred    bool
 }
 
-var _ compaction.Log = (*compactedTier)(nil)
+var (
+	_ compaction.Log        = (*compactedTier)(nil)
+	_ compaction.Prefetcher = (*compactedTier)(nil)
+)
 
 // State implements compaction.Log. What is not in the bucket yet counts as the active segment.
 func (l *compactedTier) State() (compaction.LogState, error) {

@@ -33,9 +33,8 @@ func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreache
 	if err == nil {
 		err = worse(c.awaitGarbage(e), c.awaitDeleted(ctx, img, e))
 	}
-	list := c.lazyList(ctx, e)
-	for i := 0; i < len(e.Partitions) && err == nil; i++ {
-		err = c.deleteOrphans(ctx, e, int32(i), list)
+	if err == nil {
+		err = c.deleteOrphans(ctx, e, c.lazyList(ctx, e))
 	}
 	if err == nil {
 		err = c.purge(ctx, e, e.TopicID, e.Origins, func(name string) bool {

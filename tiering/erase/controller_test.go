@@ -106,7 +106,7 @@ func TestAnUnreadableOrphanIsDeletedOnlyIfItIsCorruptAndMayMatch(t *testing.T) {
 			UploadID: kafka.UUID{5},
 		}.String()
 		must(t, controller.put(t.Context(), key, make([]byte, 1000)))
-		err := controller.deleteOrphans(t.Context(), e, 0, func() (*keylist.List, error) {
+		err := controller.deleteOrphans(t.Context(), e, func() (*keylist.List, error) {
 			list, _, err := keylist.Read(strings.NewReader(c.offsets), keylist.Offsets, nil)
 			return list, err
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/rewrite"
 )
 
 // Estimate is what an erasure would do now.
@@ -54,10 +55,14 @@ func isCompacted(img *image.Image, id kafka.TopicID) bool {
 // maxObstacles bounds the unreadable objects that an estimate names.
 const maxObstacles = 10
 
+// localWeight covers a response with local batches.
+const localWeight = rewrite.ScanBytes
+
 // count is a dry run in progress.
 type count struct {
 	*Eraser
 	matched []atomic.Bool // by entry of the list
+	room    *rewrite.Room
 
 	mu       sync.Mutex // guards the field below
 	estimate Estimate
@@ -79,12 +84,13 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 	if err != nil {
 		return Estimate{}, err
 	}
-	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), estimate: Estimate{
+	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), room: rewrite.NewRoom(shares)}
+	c.estimate = Estimate{
 		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID, request.List.ByOffset()),
 		Obstacles: r.obstacles(ctx, img, topic),
-	}}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(partitionsAtOnce)
+	}
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, dryRunFlow{}))
+	group.SetLimit(objectstore.MaxRequests)
 	for i, covered := range ends {
 		t := &target{list: request.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
 		group.Go(func() (err error) {
@@ -125,18 +131,28 @@ func (r *Eraser) obstacles(ctx context.Context, img *image.Image, topic *image.T
 // step counts some more records, and moves t.covered.Next past them. After an error, it has counted none.
 func (c *count) step(ctx context.Context, topic kafka.TopicID, t *target) error {
 	tp := kafka.TopicIDPartition{ID: topic, Partition: t.partition}
-	p, found := c.options.Metadata.Image().PartitionByID(tp)
-	if !found {
-		return fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
+	var p *image.Partition
+	var tree *manifest.Tree
+	var entries []command.SegmentEntry
+	leave, err := c.room.Enter(ctx, func() (_ int64, err error) {
+		var found bool
+		if p, found = c.options.Metadata.Image().PartitionByID(tp); !found {
+			return 0, fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
+		}
+		if entries = nil; p.Tier != nil {
+			tree, entries, err = c.segments(ctx, tp, t.covered.Next, t.covered.End)
+		}
+		if len(entries) == 0 {
+			return localWeight, err
+		}
+		return weightOf(entries), err
+	})
+	if err != nil {
+		return err
 	}
-	if p.Tier != nil {
-		tree, entries, err := c.segments(ctx, tp, t.covered.Next, t.covered.End)
-		if err != nil {
-			return err
-		}
-		if len(entries) > 0 {
-			return c.countRemote(ctx, t, tree, entries)
-		}
+	defer leave()
+	if len(entries) > 0 {
+		return c.countRemote(ctx, t, tree, entries)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -176,37 +192,41 @@ func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
 }
 
 func (c *count) countRemote(ctx context.Context, t *target, tree *manifest.Tree, entries []command.SegmentEntry) error {
-	parts := make([]Estimate, len(entries))
-	var group errgroup.Group
-	group.SetLimit(readsAtOnce)
-	for i, entry := range entries {
-		if !t.mayBeIn(tree, entry) {
-			continue
-		}
-		group.Go(func() error {
-			part := &parts[i]
-			err := c.confirmDamage(ctx, tree, entry, c.options.Rewriter.Scan(ctx, stored(tree, entry), c.counter(t, part)))
-			if err == nil {
-				err = t.visitLost(ctx, tree, entry, func(listed int) {
-					if !c.matched[listed].Swap(true) {
-						part.Records++
-					}
-				})
-			}
-			if isDamage(err) {
-				part.Obstacles, err = []string{fmt.Sprintf("partition %d: %v", t.partition, err)}, nil
-			}
-			if part.Records > 0 {
-				part.Objects, part.Bytes = 1, entry.ObjectBytes
-			}
-			return err
-		})
+	parts := make([]Estimate, 0, len(entries))
+	countOne := func(ctx context.Context, entry command.SegmentEntry) (Estimate, error) {
+		return c.countObject(ctx, t, tree, entry)
 	}
-	if err := group.Wait(); err != nil {
-		return err
+	for part, err := range scanEach(ctx, entries, countOne) {
+		if err != nil {
+			return err
+		}
+		parts = append(parts, part)
 	}
 	c.add(t, entries[len(entries)-1].EndOffset, parts...)
 	return nil
+}
+
+func (c *count) countObject(ctx context.Context, t *target, tree *manifest.Tree, entry command.SegmentEntry) (
+	part Estimate, err error,
+) {
+	if !t.mayBeIn(tree, entry) {
+		return part, nil
+	}
+	err = c.confirmDamage(ctx, tree, entry, c.options.Rewriter.Scan(ctx, stored(tree, entry), c.counter(t, &part)))
+	if err == nil {
+		err = t.visitLost(ctx, tree, entry, func(listed int) {
+			if !c.matched[listed].Swap(true) {
+				part.Records++
+			}
+		})
+	}
+	if isDamage(err) {
+		part.Obstacles, err = []string{fmt.Sprintf("partition %d: %v", t.partition, err)}, nil
+	}
+	if part.Records > 0 {
+		part.Objects, part.Bytes = 1, entry.ObjectBytes
+	}
+	return part, err
 }
 
 func (c *count) add(t *target, next int64, parts ...Estimate) {

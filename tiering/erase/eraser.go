@@ -79,6 +79,12 @@ type Eraser struct {
 	stopped bool
 }
 
+// erasureFlow and dryRunFlow are the keys of the requests to the store.
+type (
+	erasureFlow struct{}
+	dryRunFlow  struct{}
+)
+
 // New returns an Eraser, and registers its RPC.
 func New(options Options) *Eraser {
 	r := &Eraser{options: options, needed: make(chan struct{}, 1), counting: make(chan struct{}, 1)}
@@ -122,6 +128,7 @@ func (r *Eraser) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
+	ctx = objectstore.WithFlow(ctx, erasureFlow{})
 	var group sync.WaitGroup
 	for _, l := range r.loops {
 		group.Go(func() { l.run(ctx) })

@@ -10,14 +10,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/rewrite"
 )
 
 const (
-	// partitionsAtOnce bounds the temporary segments. Each partition reads readsAtOnce objects, with 8 MiB for each.
-	partitionsAtOnce, readsAtOnce = 2, 4
+	// shares bounds a pass or a dry run to 64 MiB of reads, and to two large temporary segments.
+	shares = 2
 	// maxClean bounds a cleanSet to about 10 MB. Further objects are read twice.
 	maxClean = 1 << 18
 )
@@ -73,14 +76,15 @@ func (l *leaderRole) work(ctx context.Context, e *image.Erasure) (worst error) {
 	if l.clean[e.ID] == nil {
 		l.clean[e.ID] = &cleanSet{ids: map[kafka.UUID]bool{}}
 	}
-	clean, list := l.clean[e.ID], l.lazyList(ctx, e)
+	clean, list, room := l.clean[e.ID], l.lazyList(ctx, e), rewrite.NewRoom(shares)
 	partitions := l.led(l.options.Metadata.Image(), e)
 	errs := make([]error, len(partitions))
 	var group errgroup.Group
-	group.SetLimit(partitionsAtOnce)
+	group.SetLimit(objectstore.MaxRequests)
 	for i, partition := range partitions {
 		group.Go(func() error {
-			p := &pass{Eraser: l.Eraser, erasure: e, tp: partitionOf(e, partition), list: list, clean: clean}
+			tp := partitionOf(e, partition)
+			p := &pass{Eraser: l.Eraser, erasure: e, tp: tp, list: list, clean: clean, room: room}
 			if err := p.run(ctx); err != nil {
 				errs[i] = fmt.Errorf("partition %d: %w", partition, err)
 			}
@@ -94,9 +98,9 @@ func (l *leaderRole) work(ctx context.Context, e *image.Erasure) (worst error) {
 	return worst
 }
 
-// lazyList returns a function that reads the key list at its first call.
+// lazyList returns a function that reads the key list at its first call. Concurrent calls wait for that one.
 func (r *Eraser) lazyList(ctx context.Context, e *image.Erasure) func() (*keylist.List, error) {
-	return sync.OnceValues(func() (*keylist.List, error) {
+	load := sync.OnceValues(func() (*keylist.List, error) {
 		ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 		defer cancel()
 		if err := r.options.Owns(ctx); err != nil {
@@ -104,4 +108,12 @@ func (r *Eraser) lazyList(ctx context.Context, e *image.Erasure) func() (*keylis
 		}
 		return keylist.Load(ctx, r.options.Bucket, e.KeyList)
 	})
+	turn := limit.NewGate(1) // so that no call waits for the store at the mutex of load
+	return func() (*keylist.List, error) {
+		if err := turn.Enter(ctx); err != nil {
+			return nil, err
+		}
+		defer turn.Leave()
+		return load()
+	}
 }

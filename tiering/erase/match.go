@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -96,7 +99,28 @@ func (r *Eraser) hasMatch(ctx context.Context, t *target, object rewrite.Stored)
 }
 
 func stored(tree *manifest.Tree, entry command.SegmentEntry) rewrite.Stored {
-	return rewrite.Stored{Key: tree.Key(entry), Bytes: entry.ObjectBytes, TailBytes: entry.TailBytes}
+	return rewrite.Listed(tree.Key(entry), entry)
+}
+
+// scanWeight returns the memory for a scan of an object with so many bytes.
+func scanWeight(bytes int64) int64 { return min(rewrite.Weight(bytes), rewrite.ScanBytes) }
+
+// scanEach calls scan for several remote segments at a time, within one share, and yields the results in order.
+func scanEach[R any](ctx context.Context, entries []command.SegmentEntry,
+	scan func(context.Context, command.SegmentEntry) (R, error),
+) iter.Seq2[R, error] {
+	return limit.Ordered(ctx, limit.Window[command.SegmentEntry]{
+		Items: objectstore.MaxRequests, Bytes: rewrite.ShareBytes,
+		Size: func(entry command.SegmentEntry) int64 { return scanWeight(entry.UnpackedBytes()) },
+	}, limit.Each(entries), scan)
+}
+
+// weightOf returns how much of a room the work on some remote segments takes.
+func weightOf(entries []command.SegmentEntry) (weight int64) {
+	for _, entry := range entries {
+		weight += rewrite.Weight(entry.UnpackedBytes())
+	}
+	return weight
 }
 
 // filter removes the matching records from one remote segment.

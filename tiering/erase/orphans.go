@@ -1,13 +1,16 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -16,60 +19,140 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// deleteOrphans deletes the objects of a partition that are in no manifest and have an erased record: those of failed
-// uploads, and the garbage of clusters from which the topic was restored. No such object can still be committed,
-// because no log has such a record any more.
-func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, partition int32,
-	list func() (*keylist.List, error),
-) error {
-	orphans, reserved, err := c.findOrphans(ctx, e, partitionOf(e, partition))
-	if err != nil || len(orphans) == 0 {
-		return err
-	}
-	t := &target{partition: partition, covered: e.Partitions[partition], heavy: c.options.Heavy}
-	if t.list, err = list(); err != nil {
-		return err
-	}
-	for _, object := range orphans {
-		if !t.list.MayMatch(partition, 0, object.Key.EndOffset) { // its first batch can start below its range
-			continue
-		}
-		t.lost = object.Key.ClusterID != c.options.Metadata.Image().ClusterID
-		matches, err := c.hasMatch(ctx, t, object)
-		var damaged *rewrite.DamagedError
-		if errors.As(err, &damaged) && !slices.Contains(reserved, object.Key.UploadID) &&
-			!errors.Is(damaged.Err, objectstore.ErrArchived) { // an archived object is intact, and can be read later
-			matches, err = !errors.Is(damaged.Err, objectstore.ErrNotFound), nil
-		}
-		if matches {
-			err = c.deleteOrphan(ctx, e, object.Key)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+const (
+	// orphanBatch is how many orphans one request deletes. A file system deletes as many well within requestTimeout.
+	orphanBatch = 100
+	// listingsBytes bounds the listings of the partitions that are searched at a time, at keyBytes for each object.
+	listingsBytes, keyBytes = 16 << 20, 512
+)
+
+// orphan is an object that is in no manifest.
+type orphan struct {
+	rewrite.Stored
+	reserved bool // its upload may be in progress
+	matches  bool
 }
 
-func (c controllerRole) deleteOrphan(ctx context.Context, e *image.Erasure, key segment.Key) error {
+// deleteOrphans deletes the objects that are in no manifest and have an erased record: those of failed uploads, and the
+// garbage of clusters from which the topic was restored. No such object can still be committed, because no log has such
+// a record any more.
+func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, list func() (*keylist.List, error)) error {
+	window := limit.Window[orphan]{
+		Items: objectstore.MaxRequests, Bytes: shares * rewrite.ShareBytes,
+		Size: func(o orphan) int64 { return scanWeight(o.Bytes * maxPackingRatio) },
+	}
+	search := func(ctx context.Context, o orphan) (_ orphan, err error) {
+		o.matches, err = c.orphanMatches(ctx, e, o, list)
+		return o, err
+	}
+	var doomed []segment.Key
+	for o, err := range limit.Ordered(ctx, window, c.orphans(ctx, e), search) {
+		if err != nil {
+			return cmp.Or(c.deleteObjects(ctx, e, doomed), err)
+		}
+		if o.matches {
+			doomed = append(doomed, o.Key)
+		}
+		if len(doomed) == orphanBatch {
+			if err := c.deleteObjects(ctx, e, doomed); err != nil {
+				return err
+			}
+			doomed = nil
+		}
+	}
+	return c.deleteObjects(ctx, e, doomed)
+}
+
+// maxPackingRatio is assumed for an orphan, whose unpacked size is not known before it is read.
+const maxPackingRatio = 64
+
+// orphans lists several partitions at a time, and yields their orphans in order.
+func (c controllerRole) orphans(ctx context.Context, e *image.Erasure) iter.Seq2[orphan, error] {
+	partitions := make([]kafka.TopicIDPartition, len(e.Partitions))
+	for i := range partitions {
+		partitions[i] = partitionOf(e, int32(i))
+	}
+	window := limit.Window[kafka.TopicIDPartition]{
+		Items: objectstore.MaxRequests, Bytes: listingsBytes, Size: func(tp kafka.TopicIDPartition) int64 {
+			if p, found := c.options.Metadata.Image().PartitionByID(tp); found && p.Tier != nil {
+				return p.Tier.Segments * keyBytes
+			}
+			return 0
+		},
+	}
+	find := func(ctx context.Context, tp kafka.TopicIDPartition) ([]orphan, error) {
+		return c.findOrphans(ctx, e, tp)
+	}
+	return func(yield func(orphan, error) bool) {
+		for found, err := range limit.Ordered(ctx, window, limit.Each(partitions), find) {
+			if err != nil {
+				yield(orphan{}, err)
+				return
+			}
+			for _, o := range found {
+				if !yield(o, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// orphanMatches reports whether an orphan has an erased record, or is corrupt and may have one.
+func (c controllerRole) orphanMatches(ctx context.Context, e *image.Erasure, o orphan,
+	list func() (*keylist.List, error),
+) (matches bool, err error) {
+	partition := o.Key.Partition.Partition
+	t := &target{
+		partition: partition, covered: e.Partitions[partition], heavy: c.options.Heavy,
+		lost: o.Key.ClusterID != c.options.Metadata.Image().ClusterID,
+	}
+	// Its first batch can start below its range.
+	if t.list, err = list(); err != nil || !t.list.MayMatch(partition, 0, o.Key.EndOffset) {
+		return false, err
+	}
+	matches, err = c.hasMatch(ctx, t, o.Stored)
+	var damaged *rewrite.DamagedError
+	if errors.As(err, &damaged) && !o.reserved &&
+		!errors.Is(damaged.Err, objectstore.ErrArchived) { // an archived object is intact, and can be read later
+		return !errors.Is(damaged.Err, objectstore.ErrNotFound), nil
+	}
+	return matches, err
+}
+
+// deleteObjects deletes orphans, up to the first one that is pinned.
+func (c controllerRole) deleteObjects(ctx context.Context, e *image.Erasure, doomed []segment.Key) error {
+	if len(doomed) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.mayDelete(ctx, e); err != nil {
 		return err
 	}
-	if err := c.checkPins(key.Partition, key.BaseOffset, key.EndOffset); err != nil {
-		return err
+	var keys []string
+	var pinned error
+	for _, key := range doomed {
+		if pinned = c.checkPins(key.Partition, key.BaseOffset, key.EndOffset); pinned != nil {
+			break
+		}
+		keys = append(keys, key.String())
 	}
-	if err := c.options.Bucket.Delete(ctx, key.String()); err != nil {
-		return fmt.Errorf("delete an unreferenced object: %w", err)
+	if len(keys) == 0 {
+		return pinned
 	}
-	c.options.Logger.Info("deleted an unreferenced object for an erasure", "erasure", e.ID.Hex(), "object", key.String())
-	return nil
+	if err := c.options.Bucket.Delete(ctx, keys...); err != nil {
+		return fmt.Errorf("delete unreferenced objects: %w", err)
+	}
+	for _, key := range keys {
+		c.options.Logger.Info("deleted an unreferenced object for an erasure", "erasure", e.ID.Hex(), "object", key)
+	}
+	return pinned
 }
 
 // findOrphans reads the bucket, the reservations and the manifest in the order in which an upload passes through them.
 func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp kafka.TopicIDPartition) (
-	objects []rewrite.Stored, reserved []kafka.UUID, err error,
+	objects []orphan, err error,
 ) {
 	ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -77,23 +160,28 @@ func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp ka
 	for _, cluster := range e.Origins {
 		err := c.options.Bucket.List(ctx, segment.Prefix(cluster, tp), "", func(object objectstore.ObjectInfo) error {
 			if key, err := segment.ParseKey(object.Key); err == nil && mayHaveCovered(e, key, own) {
-				objects = append(objects, rewrite.Stored{Key: key, Bytes: object.Size})
+				objects = append(objects, orphan{Stored: rewrite.Stored{Key: key, Bytes: object.Size}})
 			}
 			return nil
 		})
 		if err != nil {
-			return nil, nil, fmt.Errorf("list the objects of partition %d: %w", tp.Partition, err)
+			return nil, fmt.Errorf("list the objects of partition %d: %w", tp.Partition, err)
 		}
 	}
 	img, err := c.current(ctx)
 	if err != nil || len(objects) == 0 || !img.Retains(tp.ID) {
-		return objects, nil, err
+		return objects, err
 	}
-	if reserved, err = c.options.Reserved(tp); err != nil {
-		return nil, nil, err
+	reserved, err := c.options.Reserved(tp)
+	if err != nil {
+		return nil, err
 	}
 	listed, err := c.listed(ctx, tp)
-	return slices.DeleteFunc(objects, func(o rewrite.Stored) bool { return listed[o.Key] }), reserved, err
+	objects = slices.DeleteFunc(objects, func(o orphan) bool { return listed[o.Key] })
+	for i := range objects {
+		objects[i].reserved = slices.Contains(reserved, objects[i].Key.UploadID)
+	}
+	return objects, err
 }
 
 // listed returns the keys of a partition's remote segments.
@@ -104,7 +192,7 @@ func (c controllerRole) listed(ctx context.Context, tp kafka.TopicIDPartition) (
 		return nil, err
 	}
 	keys := map[segment.Key]bool{}
-	for entry, err := range tree.Segments(ctx, tree.Start, math.MaxInt64) {
+	for entry, err := range tree.ScanSegments(ctx, tree.Start, math.MaxInt64) {
 		if err != nil {
 			return nil, err
 		}

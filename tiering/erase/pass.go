@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/watchdog"
@@ -16,11 +14,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/rewrite"
 )
 
 const (
-	// windowObjects are read from one version of the manifest.
-	windowObjects = 2 * readsAtOnce
+	// A window is read from one version of the manifest. It has minWindow objects, and up to maxWindow while they are
+	// smaller than a share in total.
+	minWindow, maxWindow = 8, 256
 	// progressInterval is how much work a new leader repeats.
 	progressInterval = 5 * time.Second
 )
@@ -32,6 +32,7 @@ type pass struct {
 	tp      kafka.TopicIDPartition
 	list    func() (*keylist.List, error)
 	clean   *cleanSet
+	room    *rewrite.Room
 
 	leader  Leader
 	covered image.ErasedPartition // Next is what the metadata has
@@ -49,8 +50,10 @@ func (p *pass) run(ctx context.Context) (err error) {
 		return err
 	}
 	for next, savedAt := p.covered.Next, time.Now(); ; {
-		tree, entries, err := p.window(ctx, next, end)
+		tree, entries, rewritten, err := p.cleanseNext(ctx, next, end)
 		switch {
+		case err != nil && len(entries) > 0:
+			return worse(err, p.save(ctx, next))
 		case err != nil:
 			return err
 		case len(entries) == 0 && uncopied != nil:
@@ -59,10 +62,6 @@ func (p *pass) run(ctx context.Context) (err error) {
 			return cmp.Or(p.damage, p.save(ctx, min(next, end-1)), p.leader.awaitUpload(end))
 		case len(entries) == 0:
 			return cmp.Or(p.damage, p.save(ctx, p.covered.End))
-		}
-		rewritten, err := p.cleanse(ctx, tree, entries)
-		if err != nil {
-			return worse(err, p.save(ctx, next))
 		}
 		if !rewritten || p.erasure.Stage == image.ErasureRewriting { // the last pass also reads what it has written
 			next = entries[len(entries)-1].EndOffset
@@ -74,6 +73,24 @@ func (p *pass) run(ctx context.Context) (err error) {
 			savedAt = time.Now()
 		}
 	}
+}
+
+// cleanseNext waits for room, and cleanses the window at an offset.
+func (p *pass) cleanseNext(ctx context.Context, from, end int64) (
+	tree *manifest.Tree, entries []command.SegmentEntry, rewritten bool, err error,
+) {
+	leave, err := p.room.Enter(ctx, func() (_ int64, err error) {
+		tree, entries, err = p.window(ctx, from, end)
+		return weightOf(entries), err
+	})
+	if err != nil {
+		return nil, nil, false, err
+	}
+	defer leave()
+	if len(entries) > 0 {
+		rewritten, err = p.cleanse(ctx, tree, entries)
+	}
+	return tree, entries, rewritten, err
 }
 
 // awaitLink fails if a linked log has lost covered records above an offset. Its link copies them again, and they must
@@ -120,55 +137,65 @@ func (r *Eraser) segments(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	if tree, err = r.options.Tier.Manifests().Get(ctx, tp); err != nil || from >= to {
 		return tree, nil, err
 	}
-	for entry, err := range tree.Segments(ctx, max(from, tree.Start), to) {
+	bytes := int64(0)
+	for entry, err := range tree.ScanSegments(ctx, max(from, tree.Start), to) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if entries = append(entries, entry); len(entries) == windowObjects {
+		entries, bytes = append(entries, entry), bytes+entry.UnpackedBytes()
+		if len(entries) == maxWindow || len(entries) >= minWindow && bytes >= rewrite.ShareBytes {
 			break
 		}
 	}
 	return tree, entries, ctx.Err()
 }
 
-// cleanse searches remote segments concurrently, and rewrites those with a match one by one.
+// cleanse searches remote segments, and rewrites those with a match. It reports whether it has rewritten any.
 func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []command.SegmentEntry) (bool, error) {
 	list, err := p.list()
 	if err != nil {
 		return false, err
 	}
 	t := &target{list: list, partition: p.tp.Partition, covered: p.covered, heavy: p.options.Heavy}
-	matches, errs := make([]bool, len(entries)), make([]error, len(entries))
-	var group errgroup.Group
-	group.SetLimit(readsAtOnce)
-	for i, entry := range entries {
-		if p.clean.has(entry.UploadID) || !t.mayBeIn(tree, entry) {
-			continue
-		}
-		group.Go(func() error {
-			if matches[i], errs[i] = p.hasMatch(ctx, t, stored(tree, entry)); !matches[i] && errs[i] == nil {
-				errs[i] = t.visitLost(ctx, tree, entry, func(int) { matches[i] = true })
-			}
-			if !matches[i] && errs[i] == nil {
-				p.clean.add(entry.UploadID)
-			}
-			return nil
-		})
+	search := func(ctx context.Context, entry command.SegmentEntry) (bool, error) {
+		return p.search(ctx, t, tree, entry)
 	}
-	_ = group.Wait() // the errors are in errs
-	rewritten := false
-	for i, entry := range entries {
-		if matches[i] {
-			errs[i] = p.rewrite(ctx, t, entry, tree.End)
-			rewritten = rewritten || errs[i] == nil
+	var matching []command.SegmentEntry
+	var failure error // the objects before it are still rewritten
+	for matches, err := range scanEach(ctx, entries, search) {
+		if matches {
+			matching = append(matching, entries[0])
+		} else if failure = p.tolerate(ctx, tree, entries[0], err); failure != nil {
+			break
 		}
-		if err := p.confirmDamage(ctx, tree, entry, errs[i]); isDamage(err) {
-			p.damage = cmp.Or(p.damage, err)
-		} else if err != nil {
-			return false, err
-		}
+		entries = entries[1:]
 	}
-	return rewritten, nil
+	rewritten, err := p.rewrite(ctx, t, tree, matching)
+	return rewritten, cmp.Or(err, failure)
+}
+
+// search reports whether a remote segment has a match.
+func (p *pass) search(ctx context.Context, t *target, tree *manifest.Tree, entry command.SegmentEntry) (bool, error) {
+	if p.clean.has(entry.UploadID) || !t.mayBeIn(tree, entry) {
+		return false, nil
+	}
+	matches, err := p.hasMatch(ctx, t, stored(tree, entry))
+	if !matches && err == nil {
+		err = t.visitLost(ctx, tree, entry, func(int) { matches = true })
+	}
+	if !matches && err == nil {
+		p.clean.add(entry.UploadID)
+	}
+	return matches, err
+}
+
+// tolerate records an unreadable object, so that the pass continues with the others. It returns other errors.
+func (p *pass) tolerate(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, err error) error {
+	if err = p.confirmDamage(ctx, tree, entry, err); !isDamage(err) {
+		return err
+	}
+	p.damage = cmp.Or(p.damage, err)
+	return nil
 }
 
 // confirmDamage returns storage.ErrSegmentsChanged for an unreadable object that has left the log.
@@ -184,14 +211,29 @@ func (r *Eraser) confirmDamage(ctx context.Context, tree *manifest.Tree, entry c
 		"and run `firn undo drop`: %w", entry.BaseOffset, entry.EndOffset, err)
 }
 
-func (p *pass) rewrite(ctx context.Context, t *target, entry command.SegmentEntry, remoteEnd int64) error {
+// rewrite replaces remote segments, oldest first. It reports whether it has replaced any.
+func (p *pass) rewrite(ctx context.Context, t *target, tree *manifest.Tree, entries []command.SegmentEntry) (
+	rewritten bool, err error,
+) {
+	if len(entries) == 0 {
+		return false, nil
+	}
 	log, err := p.options.Rewriter.Log(p.tp)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return log.Filter(ctx, entry, &filter{
-		target: t, erasure: p.erasure.ID, producers: p.leader.Log.LastRecordsOfProducers(), remoteEnd: remoteEnd,
-	})
+	replace := func(ctx context.Context, log *rewrite.Log, old command.SegmentEntry) (command.SegmentEntry, error) {
+		return old, log.Filter(ctx, old, &filter{
+			target: t, erasure: p.erasure.ID, producers: p.leader.Log.LastRecordsOfProducers(), remoteEnd: tree.End,
+		})
+	}
+	for old, err := range rewrite.InOrder(ctx, log, entries, replace) {
+		rewritten = rewritten || err == nil
+		if err := p.tolerate(ctx, tree, old, err); err != nil {
+			return false, err
+		}
+	}
+	return rewritten, nil
 }
 
 func (p *pass) save(ctx context.Context, next int64) error {

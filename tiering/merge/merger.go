@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -17,6 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -51,9 +53,6 @@ type Options struct {
 }
 
 const (
-	// MaxGarbage is how many objects may wait for their deletion before merges pause. Each is an entry of the metadata
-	// that the collector holds in memory, some 8 MiB in all, and a backlog would make millions within the grace time.
-	MaxGarbage = 32768
 	// maxRest bounds the wait of a partition after a failure, which doubles each time.
 	maxRest = time.Hour
 	// lookTimeout bounds what comes before a merge, so that one partition does not hold up the others for ever.
@@ -64,12 +63,16 @@ const (
 type Merger struct {
 	options Options
 	metrics metrics
+	room    *rewrite.Room
 
-	// The fields below are Run's alone.
+	// Run changes the fields below only between rounds.
 
 	tasks   map[kafka.TopicIDPartition]*task
-	garbage int // objects that wait for their deletion; −1 until a round needs to know
+	backlog *Backlog
 }
+
+// flow is the key of the requests of merges.
+type flow struct{}
 
 // task is what is remembered of a partition while its leader epoch and its limits stay. It only saves work.
 type task struct {
@@ -85,21 +88,38 @@ type task struct {
 
 // New makes a Merger. Nothing happens before Run.
 func New(options Options) *Merger {
-	return &Merger{options: options, metrics: newMetrics(options.Registerer)}
+	return &Merger{options: options, metrics: newMetrics(options.Registerer), room: rewrite.NewRoom(1)}
 }
 
 // Run merges until ctx ends.
 func (m *Merger) Run(ctx context.Context) error {
+	ctx = objectstore.WithFlow(ctx, flow{})
 	for {
 		if retry.Sleep(ctx, m.options.Interval) != nil {
 			return nil
 		}
-		// Partitions take turns, merge by merge, so that a backlog holds up no other one.
-		m.garbage = -1
+		m.backlog = NewBacklog(m.options.Metadata)
 		for due := m.due(); len(due) > 0; {
-			due = slices.DeleteFunc(due, func(t *task) bool { return ctx.Err() != nil || !m.turn(ctx, t) })
+			due = m.turns(ctx, due)
 		}
 	}
+}
+
+// turns makes at most one merge in each partition, so that a backlog holds up no other one. It returns the tasks that
+// have made one.
+func (m *Merger) turns(ctx context.Context, due []*task) []*task {
+	var group errgroup.Group
+	group.SetLimit(objectstore.MaxRequests)
+	for i, t := range due {
+		group.Go(func() error {
+			if ctx.Err() != nil || !m.turn(ctx, t) {
+				due[i] = nil
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // a turn handles its error
+	return slices.DeleteFunc(due, func(t *task) bool { return t == nil })
 }
 
 // due brings the tasks up to date, and lists those whose manifests have changed.
@@ -127,9 +147,19 @@ func (m *Merger) due() (due []*task) {
 
 // turn makes one merge if one is due, and tells whether it has.
 func (m *Merger) turn(ctx context.Context, t *task) bool {
-	next, err := m.look(ctx, t)
-	if err == nil && next.run != nil {
-		err = m.merge(ctx, t, next.run)
+	var next step
+	leave, err := m.room.Enter(ctx, func() (weight int64, err error) {
+		next, err = m.look(ctx, t)
+		for _, object := range next.run {
+			weight += rewrite.Weight(object.DataBytes)
+		}
+		return weight, err
+	})
+	if err == nil {
+		if next.run != nil {
+			err = m.merge(ctx, t, next.run)
+		}
+		leave()
 	}
 	if err != nil && ctx.Err() == nil {
 		m.failed(t, err)
@@ -146,7 +176,7 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	later := step{after: t.cursor}
 	cleaned, cleaning := t.partition.Cleaned()
-	if cleaning || m.garbage >= MaxGarbage || !m.holds(t) {
+	if cleaning || !m.holds(t) {
 		return later, nil
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
@@ -164,14 +194,8 @@ func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 		t.checked = tree.Version
 		return next, nil
 	}
-	if m.garbage < 0 {
-		garbage, err := m.options.Metadata.Garbage()
-		if err != nil {
-			return later, err
-		}
-		if m.garbage = len(garbage); m.garbage >= MaxGarbage {
-			return later, nil
-		}
+	if full, err := m.backlog.Full(ctx); full || err != nil {
+		return later, err
 	}
 	return next, m.options.Checkpointed(ctx, t.partition.ID().ID)
 }
@@ -199,7 +223,7 @@ func (m *Merger) merge(ctx context.Context, t *task, run []command.Summary) erro
 	for _, s := range run {
 		bytes += s.DataBytes
 	}
-	m.garbage += len(run)
+	m.backlog.Add(len(run))
 	m.metrics.merges.Inc()
 	m.metrics.objects.Add(float64(len(run)))
 	m.metrics.bytes.Add(float64(bytes))

@@ -19,8 +19,8 @@ import (
 const (
 	// samples is the number of chunks from which a saving is estimated, whatever the size of the topic.
 	samples = 32
-	// sampleRequests is how many are read at a time.
-	sampleRequests = 8
+	// sampleRequests is how many are read at a time, with 1 MiB for each.
+	sampleRequests = 16
 )
 
 // Estimate is the expected effect of packing a topic.
@@ -39,7 +39,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 		}
 	}
 	saved := make([]float64, samples) // the share of its bytes that each sample saves
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, flow{}))
 	group.SetLimit(sampleRequests)
 	next, passed := 0, 0.0
 	for number, partition := range topic.Partitions {

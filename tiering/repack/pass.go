@@ -8,11 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/merge"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -29,8 +32,12 @@ const (
 type pass struct {
 	*Repacker
 	run     *run
-	garbage int // objects that wait for deletion; −1 if unknown
+	backlog *merge.Backlog
+	room    *rewrite.Room
 }
+
+// flow is the key of the requests of a run.
+type flow struct{}
 
 func (p *pass) note(change func(*Progress)) {
 	p.mu.Lock()
@@ -40,20 +47,21 @@ func (p *pass) note(change func(*Progress)) {
 
 // packTopic packs the partitions that this broker leads, including those that it starts to lead meanwhile.
 func (p *pass) packTopic(ctx context.Context) {
+	ctx = objectstore.WithFlow(ctx, flow{})
 	tried := map[int32]bool{}
 	for due := p.untried(tried); len(due) > 0 && ctx.Err() == nil; due = p.untried(tried) {
+		var group errgroup.Group
+		group.SetLimit(objectstore.MaxRequests)
 		for _, partition := range due {
-			number := partition.ID().Partition
-			tried[number] = true
-			err := p.packPartition(ctx, partition)
-			switch {
-			case ctx.Err() != nil:
-			case err == nil:
-				p.note(func(progress *Progress) { progress.Done = append(progress.Done, number) })
-			case !errors.Is(err, kafka.NotLeaderOrFollower):
-				p.failed(partition, err)
-			}
+			tried[partition.ID().Partition] = true
+			group.Go(func() error {
+				if err := p.packPartition(ctx, partition); ctx.Err() == nil {
+					p.ended(partition, err)
+				}
+				return nil
+			})
 		}
+		_ = group.Wait() // ended has handled the errors
 	}
 	var last Progress
 	p.note(func(progress *Progress) {
@@ -62,6 +70,18 @@ func (p *pass) packTopic(ctx context.Context) {
 	})
 	p.options.Logger.Info("finished packing remote segments", "topic_id", p.run.topic.String(), "objects", last.Packed,
 		"bytes_before", last.BytesBefore, "bytes_after", last.BytesAfter)
+}
+
+func (p *pass) ended(partition merge.Partition, err error) {
+	switch number := partition.ID().Partition; {
+	case err == nil:
+		p.note(func(progress *Progress) {
+			at, _ := slices.BinarySearch(progress.Done, number)
+			progress.Done = slices.Insert(progress.Done, at, number)
+		})
+	case !errors.Is(err, kafka.NotLeaderOrFollower):
+		p.failed(partition, err)
+	}
 }
 
 func (p *pass) untried(tried map[int32]bool) []merge.Partition {
@@ -93,9 +113,11 @@ func (p *pass) packPartition(ctx context.Context, partition merge.Partition) err
 			return err
 		}
 		next, err := p.packNext(ctx, partition, offset, known.Tier.End)
+		if next > offset {
+			offset, attempt = next, 1
+		}
 		switch {
 		case err == nil:
-			offset, attempt = next, 1
 			continue
 		case attempt == maxAttempts || errors.Is(err, kafka.NotLeaderOrFollower):
 			return err
@@ -110,46 +132,89 @@ func (p *pass) packPartition(ctx context.Context, partition merge.Partition) err
 
 // await returns when the next object may be rewritten.
 func (p *pass) await(ctx context.Context, partition merge.Partition) error {
+	shown := ""
 	for ctx.Err() == nil {
-		if err := CheckSettings(partition.Config()); err != nil {
-			return err
-		}
-		if !p.options.Shared() {
-			return errors.New("the other nodes do not see this broker's bucket: see `firn cluster health`")
-		}
-		if p.garbage < 0 || p.garbage >= merge.MaxGarbage {
-			garbage, err := p.options.Metadata.Garbage()
-			if err != nil {
-				return err
+		reason, err := p.obstacle(ctx, partition)
+		p.note(func(progress *Progress) {
+			if reason != "" || progress.Waiting == shown { // it may be another partition's
+				progress.Waiting = reason
 			}
-			p.garbage = len(garbage)
-		}
-		reason := ""
-		if _, cleaning := partition.Cleaned(); cleaning {
-			reason = "the log cleaner is compacting " + partition.TopicPartition().String()
-		} else if p.garbage >= merge.MaxGarbage {
-			reason = "too many objects are pending deletion: see `firn tier gc`"
-		}
-		p.note(func(progress *Progress) { progress.Waiting = reason })
-		if reason == "" {
-			return nil
+		})
+		if shown = reason; reason == "" {
+			return err
 		}
 		_ = retry.Sleep(ctx, pause) // its error ends the loop
 	}
 	return ctx.Err()
 }
 
-// packNext packs the first plain object in a range, and returns the offset at which to continue.
+// obstacle returns why no object of a partition may be rewritten now: a reason to wait, or an error.
+func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason string, err error) {
+	if err := CheckSettings(partition.Config()); err != nil {
+		return "", err
+	}
+	if !p.options.Shared() {
+		return "", errors.New("the other nodes do not see this broker's bucket: see `firn cluster health`")
+	}
+	if _, cleaning := partition.Cleaned(); cleaning {
+		return "the log cleaner is compacting " + partition.TopicPartition().String(), nil
+	}
+	full, err := p.backlog.Full(ctx)
+	if full {
+		reason = "too many objects are pending deletion: see `firn tier gc`"
+	}
+	return reason, err
+}
+
+// hindered reports whether await would wait or fail.
+func (p *pass) hindered(ctx context.Context, partition merge.Partition) bool {
+	reason, err := p.obstacle(ctx, partition)
+	return reason != "" || err != nil
+}
+
+// packNext packs the first plain objects in a range. It returns the offset at which to continue, also after an error.
 func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to int64) (next int64, err error) {
-	log, err := p.options.Rewriter.Log(partition.ID())
+	var log *rewrite.Log
+	var plain batch
+	leave, err := p.room.Enter(ctx, func() (_ int64, err error) {
+		if log, err = p.options.Rewriter.Log(partition.ID()); err == nil {
+			plain, err = p.firstPlain(ctx, partition.ID(), from, to)
+		}
+		return plain.weight, err
+	})
 	if err != nil {
 		return from, err
 	}
-	old, found, err := p.firstPlain(ctx, partition.ID(), from, to)
-	if err != nil || !found {
-		return to, err
+	defer leave()
+	entries, rate := plain.entries, p.rate
+	if len(entries) == 0 {
+		return to, nil
 	}
-	packed, err := log.Pack(ctx, old, p.rate)
+	if len(entries) > 1 { // no upload holds a reservation while an earlier object waits for the rate
+		if _, err := rate.Spend(ctx, plain.bytes); err != nil {
+			return from, err
+		}
+		rate = nil
+	}
+	if p.hindered(ctx, partition) {
+		return from, nil
+	}
+	pack := func(ctx context.Context, log *rewrite.Log, old command.SegmentEntry) (command.SegmentEntry, error) {
+		return log.Pack(ctx, old, rate)
+	}
+	for packed, err := range rewrite.InOrder(ctx, log, entries, pack) {
+		if err := p.count(partition, entries[0], packed, err); err != nil {
+			return from, err
+		}
+		if from, entries = entries[0].EndOffset, entries[1:]; p.hindered(ctx, partition) {
+			break
+		}
+	}
+	return from, nil
+}
+
+// count records the outcome for one object. It returns the error if the object has to be tried again.
+func (p *pass) count(partition merge.Partition, old, packed command.SegmentEntry, err error) error {
 	var unreadable *rewrite.DamagedError
 	switch {
 	case errors.Is(err, rewrite.ErrNoGain):
@@ -158,36 +223,50 @@ func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to
 		p.failed(partition, err)
 		p.note(func(progress *Progress) { progress.Unreadable++ })
 	case err != nil:
-		return from, err
+		return err
 	default:
 		const replaced = 3 // the object, and at most a leaf and a node of the manifest
-		p.garbage += replaced
+		p.backlog.Add(replaced)
 		p.note(func(progress *Progress) {
 			progress.Packed++
 			progress.BytesBefore += old.ObjectBytes
 			progress.BytesAfter += packed.ObjectBytes
 		})
 	}
-	return old.EndOffset, nil
+	return nil
 }
 
-// firstPlain finds the first plain object in a range, and waits until it may be replaced.
-func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (
-	command.SegmentEntry, bool, error,
-) {
+// batch is the objects of a partition that are packed at the same time.
+type batch struct {
+	entries       []command.SegmentEntry
+	bytes, weight int64
+}
+
+// firstPlain finds the first plain objects in a range, and waits until they may be replaced. Several objects fit into
+// one share, and into one second of the rate.
+func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (plain batch, err error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	tree, err := p.options.Manifests.Get(ctx, tp)
 	if err != nil {
-		return command.SegmentEntry{}, false, err
+		return plain, err
 	}
-	for entry, err := range tree.Segments(ctx, max(from, tree.ShownStart), to) {
-		if err != nil {
-			return entry, false, err
+	rate := p.bytesPerSecond.Load()
+	for entry, err := range tree.ScanSegments(ctx, max(from, tree.ShownStart), to) {
+		if err != nil && len(plain.entries) == 0 {
+			return plain, err
 		}
-		if !entry.IsPacked() {
-			return entry, true, p.options.Checkpointed(ctx, tp.ID)
+		if entry.IsPacked() {
+			continue
 		}
+		bytes, weight := plain.bytes+entry.ObjectBytes, plain.weight+rewrite.Weight(entry.ObjectBytes)
+		if len(plain.entries) > 0 && (err != nil || weight > rewrite.ShareBytes || rate > 0 && bytes > rate) {
+			break
+		}
+		plain = batch{append(plain.entries, entry), bytes, weight}
 	}
-	return command.SegmentEntry{}, false, nil
+	if len(plain.entries) == 0 {
+		return plain, nil
+	}
+	return plain, p.options.Checkpointed(ctx, tp.ID)
 }

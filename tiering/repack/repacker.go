@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
@@ -58,6 +59,8 @@ type Repacker struct {
 	rate    *limit.Bytes
 	wake    chan struct{} // has room for one: a run was started
 
+	bytesPerSecond atomic.Int64 // of rate
+
 	mu      sync.Mutex // guards the fields below
 	current *run       // nil before the first Start
 }
@@ -101,6 +104,7 @@ func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
 		return ErrBusy
 	}
 	r.rate.SetRate(float64(bytesPerSecond))
+	r.bytesPerSecond.Store(bytesPerSecond)
 	select {
 	case r.wake <- struct{}{}:
 	default: // Run has not looked yet
@@ -142,7 +146,8 @@ func (r *Repacker) Run(ctx context.Context) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		if next := r.take(cancel); next != nil {
-			(&pass{Repacker: r, run: next, garbage: -1}).packTopic(running)
+			p := &pass{Repacker: r, run: next, backlog: merge.NewBacklog(r.options.Metadata), room: rewrite.NewRoom(1)}
+			p.packTopic(running)
 		}
 		cancel()
 	}

@@ -8,46 +8,32 @@ import (
 	"path"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Stored names a segment object, which need not be in a manifest.
-type Stored struct {
-	Key       segment.Key
-	Bytes     int64
-	TailBytes int32 // 0 if it is not known
-}
-
 // Scan visits the batches of an object until visit returns an error. An unreadable object is a *DamagedError.
 func (r *Rewriter) Scan(ctx context.Context, object Stored, visit func(record.Batch) error) error {
-	key := object.Key.String()
-	reading, cancel := watchdog.WithTimeout(ctx, requestTimeout)
-	tail, err := segment.ReadTail(reading, r.options.Bucket, key, object.Bytes, object.TailBytes)
-	cancel()
-	if err != nil {
-		return asDamage(object.Key.BaseOffset, fmt.Errorf("read %s: %w", key, err))
-	}
-	return r.scan(ctx, key, tail, visit)
+	_, err := r.scan(ctx, object, ScanBytes, visit)
+	return err
 }
 
-func (r *Rewriter) scan(ctx context.Context, key string, tail *segment.Tail, visit func(record.Batch) error) error {
-	source := &Source{log: &Log{Rewriter: r}, key: key, tail: tail, unit: readUnit(tail)}
-	if memory, reused := r.buffers.Get().(*[]byte); reused {
-		source.memory = *memory
-	}
-	defer func() { r.buffers.Put(new(source.memory)) }()
+// scan returns the object's tail.
+func (r *Rewriter) scan(ctx context.Context, object Stored, aheadBytes int64, visit func(record.Batch) error) (
+	*segment.Tail, error,
+) {
+	source := r.source(ctx, object, reading{aheadBytes: aheadBytes})
+	defer source.Close()
 	for {
-		batch, err := source.nextBatch(ctx)
+		batch, err := source.nextBatch()
 		if err == io.EOF {
-			return nil
+			return source.tail, nil
 		}
 		if err != nil {
-			return asDamage(tail.BaseOffset, fmt.Errorf("read %s: %w", key, err))
+			return nil, asDamage(object.Key.BaseOffset, fmt.Errorf("read %s: %w", source.key, err))
 		}
 		if err := visit(batch); err != nil {
-			return err
+			return nil, err
 		}
 	}
 }
@@ -68,19 +54,15 @@ const filterBytes = 1 << 20
 // Filter replaces an object with what a filter keeps of it. If the object is no longer part of the log, the error is
 // storage.ErrSegmentsChanged.
 func (l *Log) Filter(ctx context.Context, old command.SegmentEntry, filter Filter) error {
-	tail, err := l.tail(ctx, old)
-	if err != nil {
-		return asDamage(old.BaseOffset, fmt.Errorf("read %s: %w", l.key(old), err))
-	}
 	s, err := l.replace([]command.SegmentEntry{old}, old.BaseOffset, old.EndOffset)
 	if err != nil {
 		return err
 	}
 	defer s.Abort()
-	s.aborted, s.command, s.stillLost = tail.AbortedTransactions, filter.Command, filter.StillLost
+	s.command, s.stillLost = filter.Command, filter.StillLost
 	s.wanted = func(logStart int64) bool { return logStart < old.EndOffset }
 	var kept []byte
-	err = l.scan(ctx, l.key(old), tail, func(batch record.Batch) (err error) {
+	l.lastTail, err = l.scan(ctx, l.stored(old), aheadBytes, func(batch record.Batch) (err error) {
 		if kept, err = filter.Append(kept, batch); err == nil && len(kept) >= filterBytes {
 			kept, err = kept[:0], s.Append(kept)
 		}
@@ -92,6 +74,7 @@ func (l *Log) Filter(ctx context.Context, old command.SegmentEntry, filter Filte
 	if err != nil {
 		return err
 	}
+	s.aborted = l.lastTail.AbortedTransactions
 	return s.commit(ctx)
 }
 

@@ -6,19 +6,14 @@ import (
 	"fmt"
 	"io"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-// mergeRequests is how many objects a merge reads at a time: small ones wait for round trips, not for bandwidth. It is
-// a quarter of what a store is asked at once.
-const mergeRequests = 16
 
 // DamagedError is an object that is missing, archived or not what it was, and so will stay, or has ErrUnmarkedAbort.
 type DamagedError struct {
@@ -43,18 +38,9 @@ func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) er
 	}
 	defer s.Abort()
 	s.wanted = func(logStart int64) bool { return logStart <= base && wanted() }
-	m := &merging{sink: s, unmarked: unmarkedAborts{}}
-	for len(old) > 0 {
-		n, bytes := 1, old[0].UnpackedBytes()
-		for ; n < len(old) && bytes+old[n].UnpackedBytes() <= readBytes; n++ {
-			bytes += old[n].UnpackedBytes()
-		}
-		if err := m.appendObjects(ctx, old[:n]); err != nil {
-			return fmt.Errorf("merge [%d, %d): %w", base, end, err)
-		}
-		old = old[n:]
+	if err := s.appendObjects(ctx); err != nil {
+		return fmt.Errorf("merge [%d, %d): %w", base, end, err)
 	}
-	s.aborted = m.aborted.byMarker()
 	return s.commit(ctx)
 }
 
@@ -69,7 +55,7 @@ func (l *Log) between(ctx context.Context, base, end int64) (entries []command.S
 	if tree.Start > base {
 		return nil, storage.ErrSegmentsChanged
 	}
-	for entry, err := range tree.Segments(ctx, base, end) {
+	for entry, err := range tree.ScanSegments(ctx, base, end) {
 		if err != nil {
 			return nil, asDamage(base, l.confirmMissing(err))
 		}
@@ -78,53 +64,43 @@ func (l *Log) between(ctx context.Context, base, end int64) (entries []command.S
 	return entries, nil
 }
 
-// merging is a merge in progress.
-type merging struct {
-	sink     *Sink
-	aborted  abortedList
-	unmarked unmarkedAborts
-}
-
-// appendObjects reads objects side by side, and adds them in order.
-func (m *merging) appendObjects(ctx context.Context, entries []command.SegmentEntry) error {
-	s := m.sink
-	batches, tails := make([][]byte, len(entries)), make([]*segment.Tail, len(entries))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(mergeRequests)
-	for i, entry := range entries {
-		group.Go(func() (err error) {
-			if err = ctx.Err(); err == nil {
-				batches[i], tails[i], err = s.log.readWhole(ctx, entry)
-			}
-			return asDamage(entry.BaseOffset, s.log.confirmMissing(err))
-		})
+// appendObjects reads the old objects with concurrent requests, and adds them in order.
+func (s *Sink) appendObjects(ctx context.Context) error {
+	window := limit.Window[command.SegmentEntry]{
+		Items: objectstore.MaxRequests, Bytes: aheadBytes, Size: command.SegmentEntry.UnpackedBytes,
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	for i, tail := range tails {
-		if err := s.Append(batches[i]); err != nil {
+	var aborted abortedList
+	unmarked, left := unmarkedAborts{}, s.old
+	for object, err := range limit.Ordered(ctx, window, limit.Each(s.old), s.log.readWhole) {
+		if err != nil {
+			return asDamage(left[0].BaseOffset, s.log.confirmMissing(err))
+		}
+		if err := s.Append(object.data); err != nil {
 			return err
 		}
-		listed := tail.Aborted(tail.BaseOffset, tail.EndOffset)
-		if err := m.unmarked.check(batches[i], listed); err != nil {
+		tail, listed := object.tail, abortedIn(object.tail)
+		if err := unmarked.check(object.data, listed); err != nil {
 			return &DamagedError{BaseOffset: tail.BaseOffset, Err: err}
 		}
-		m.aborted.add(tail.BaseOffset, tail.EndOffset, listed)
+		aborted.add(tail.BaseOffset, tail.EndOffset, listed)
+		if left = left[1:]; len(left) == 0 {
+			s.log.lastTail = tail
+		}
 	}
+	s.aborted = aborted.byMarker()
 	return nil
 }
 
 // readWhole reads an object with one request, and checks it.
-func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) ([]byte, *segment.Tail, error) {
+func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) (block, error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	key := l.key(entry)
 	batches, tail, err := l.codec.ReadWhole(ctx, l.options.Bucket, key, entry, make([]byte, entry.UnpackedBytes()))
 	if err != nil {
-		return nil, nil, fmt.Errorf("read %s: %w", key, err)
+		return block{}, fmt.Errorf("read %s: %w", key, err)
 	}
-	return batches, tail, nil
+	return block{tail: tail, data: batches, last: true}, nil
 }
 
 // asDamage gives an error its place, if it is one that will stay.

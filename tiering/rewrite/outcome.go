@@ -31,12 +31,8 @@ func (r *Rewriter) WasCommitted(ctx context.Context, tp kafka.TopicIDPartition, 
 	if err != nil {
 		return false, err
 	}
-	for i, entry := range slices.Backward(entries) {
-		listed, err := l.listsAborted(ctx, entry, t)
-		// The newest object knows the outcome too, so the permanent loss of an older one does not block the partition.
-		if listed || err != nil && (i == len(entries)-1 || !isDamage(err)) {
-			return false, err
-		}
+	if listed, err := l.listsAborted(ctx, entries, t); listed || err != nil {
+		return false, err
 	}
 	for _, entry := range entries {
 		if entry.BaseOffset > t.LastOffset {
@@ -63,7 +59,7 @@ func (l *Log) segmentsFrom(ctx context.Context, offset int64) (entries []command
 	if err != nil {
 		return nil, err
 	}
-	for entry, err := range tree.Segments(ctx, max(offset, tree.Start), tree.End) {
+	for entry, err := range tree.ScanSegments(ctx, max(offset, tree.Start), tree.End) {
 		if err != nil {
 			return nil, err
 		}
@@ -72,11 +68,25 @@ func (l *Log) segmentsFrom(ctx context.Context, offset int64) (entries []command
 	return entries, nil
 }
 
-func (l *Log) listsAborted(ctx context.Context, entry command.SegmentEntry, t storage.OpenTransaction) (bool, error) {
-	listed, err := l.listed(ctx, entry)
-	return slices.ContainsFunc(listed, func(a segment.AbortedTransaction) bool {
-		return a.ProducerID == t.ProducerID && a.FirstOffset <= t.LastOffset && a.LastOffset >= t.FirstOffset
-	}), err
+// listsAborted reports whether one of some objects lists a transaction as aborted. It starts with the newest.
+func (l *Log) listsAborted(ctx context.Context, entries []command.SegmentEntry, t storage.OpenTransaction) (
+	bool, error,
+) {
+	entries, newest := slices.Clone(entries), true
+	slices.Reverse(entries)
+	for tail, err := range l.tails(ctx, entries, command.HasAbortedTransactions) {
+		// The newest object knows the outcome too, so the permanent loss of an older one does not block the partition.
+		if err != nil && (newest || !isDamage(err)) {
+			return false, err
+		}
+		if slices.ContainsFunc(abortedIn(tail), func(a segment.AbortedTransaction) bool {
+			return a.ProducerID == t.ProducerID && a.FirstOffset <= t.LastOffset && a.LastOffset >= t.FirstOffset
+		}) {
+			return true, nil
+		}
+		newest = false
+	}
+	return false, nil
 }
 
 // mayHaveRecords reports whether an object has a record of a transaction, or has lost one to corruption. It reads no
@@ -91,12 +101,16 @@ func (l *Log) mayHaveRecords(ctx context.Context, entry command.SegmentEntry, t 
 		covers && tail.RecordCount == entry.EndOffset-entry.BaseOffset {
 		return true, nil
 	}
-	source := &Source{log: l, key: l.key(entry), tail: tail, unit: readUnit(tail)}
-	if err := source.seek(ctx, tail.Position(max(t.FirstOffset, entry.BaseOffset))); err != nil {
+	object, position := l.stored(entry), tail.Position(max(t.FirstOffset, entry.BaseOffset))
+	object.tail = tail
+	skipped := position % tail.ChunkBytes
+	source := l.source(ctx, object, reading{aheadBytes: ScanBytes, position: position - skipped})
+	defer source.Close()
+	if err := source.join(int(skipped)); err != nil {
 		return false, err
 	}
 	for {
-		switch batch, err := source.nextBatch(ctx); {
+		switch batch, err := source.nextBatch(); {
 		case err == io.EOF, err == nil && batch.BaseOffset() > t.LastOffset:
 			return false, nil
 		case err != nil:

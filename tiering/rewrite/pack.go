@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -37,47 +36,49 @@ func (l *Log) Pack(ctx context.Context, old command.SegmentEntry, rate *limit.By
 }
 
 // copyObject fills an empty sink with the data, the indexes and the aborted transactions of an object.
-func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *limit.Bytes) error {
-	l := s.log
-	tail, err := l.tail(ctx, old)
-	if err != nil {
-		return err
-	}
-	s.indexBase, s.index.Offsets, s.index.Times = tail.IndexBaseOffset, tail.OffsetIndex, tail.TimeIndex
-	if !breakage.PackForgetsAborted {
-		s.aborted = tail.AbortedTransactions
-	}
-	memory := make([]byte, min(readUnit(tail), tail.DataBytes))
-	read := func(position, size int64) ([]byte, error) {
-		data := memory[:min(size, tail.DataBytes-position)]
-		if _, err := rate.Spend(ctx, int64(len(data))); err != nil {
-			return nil, err
+func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *limit.Bytes) (err error) {
+	l, object := s.log, s.log.stored(old)
+	if !object.isSmall() {
+		if object.tail, err = l.tail(ctx, old); err != nil {
+			return err
 		}
-		ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		return data, l.codec.Read(ctx, l.options.Bucket, l.key(old), tail, position, data)
-	}
-	if err := l.sample(ctx, tail, read); err != nil {
-		return err
-	}
-	for s.size < tail.DataBytes {
-		data, err := read(s.size, int64(len(memory)))
-		if err == nil {
-			err = s.write(data)
-		}
+		err = l.sample(ctx, object.tail, func(position, size int64) ([]byte, error) {
+			chunk, err := l.readPart(ctx, part{&object, position, size}, rate)
+			return chunk.data, err
+		})
 		if err != nil {
 			return err
 		}
 	}
+	for b, err := range l.blocks(ctx, limit.Each([]Stored{object}), reading{aheadBytes: aheadBytes, rate: rate}) {
+		if err == nil && object.isSmall() {
+			err = l.sample(ctx, b.tail, func(position, size int64) ([]byte, error) {
+				return b.data[position:][:size], nil
+			})
+		}
+		if err == nil {
+			err = s.write(b.data)
+		}
+		if err != nil {
+			return err
+		}
+		l.lastTail = b.tail
+	}
+	tail := l.lastTail
+	s.indexBase, s.index.Offsets, s.index.Times = tail.IndexBaseOffset, tail.OffsetIndex, tail.TimeIndex
+	if !breakage.PackForgetsAborted {
+		s.aborted = tail.AbortedTransactions
+	}
 	return nil
 }
 
-// sample returns ErrNoGain if none of a few evenly spaced chunks gains.
+// sample returns ErrNoGain if none of a few evenly spaced chunks gains. Usually the first one decides.
 func (l *Log) sample(ctx context.Context, tail *segment.Tail, read func(position, size int64) ([]byte, error)) error {
 	chunks := int64(len(tail.Checksums))
 	samples := min(chunks, packSamples)
 	for i := range samples {
-		chunk, err := read(i*chunks/samples*tail.ChunkBytes, tail.ChunkBytes)
+		position := i * chunks / samples * tail.ChunkBytes
+		chunk, err := read(position, min(tail.ChunkBytes, tail.DataBytes-position))
 		if err != nil {
 			return err
 		}

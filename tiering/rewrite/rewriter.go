@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,15 +60,18 @@ type Rewriter struct {
 	options    Options
 	codec      *segment.Codec
 	restorable restorable
-	buffers    sync.Pool // of *[]byte, for scans
+	buffers    sync.Pool // of *[]byte, of blockBytes
 	// running is the context of the methods that take none, which the log cleaner calls. stop ends it.
 	running context.Context
 	stop    context.CancelFunc
 }
 
+// compactionFlow is the key of the log cleaner's requests.
+type compactionFlow struct{}
+
 // New makes a Rewriter.
 func New(options Options) *Rewriter {
-	running, stop := context.WithCancel(context.Background())
+	running, stop := context.WithCancel(objectstore.WithFlow(context.Background(), compactionFlow{}))
 	return &Rewriter{
 		options: options, codec: segment.NewCodec(options.Heavy), running: running, stop: stop,
 		restorable: restorable{logs: map[kafka.TopicIDPartition]*restorableLog{}},
@@ -94,6 +99,14 @@ type Log struct {
 	topic image.Heading
 	epoch kafka.LeaderEpoch
 	start int64 // the log start offset when the pass or merge began
+
+	ahead    readAhead
+	lastTail *segment.Tail // of the object that was read last, so that a sink does not read it again
+
+	// InOrder sets the fields below.
+
+	turn   <-chan struct{}               // closed when a sink may commit; nil: it always may
+	sealed map[kafka.UUID][]command.Item // manifest objects that earlier turns have written
 }
 
 // Log gives the remote part of a partition that this broker leads in its present epoch.
@@ -121,11 +134,12 @@ const requestTimeout = time.Minute
 
 // Segments lists the segments of the log, oldest first.
 func (l *Log) Segments() ([]command.SegmentEntry, error) {
-	all, err := l.segments()
+	all, err := l.segmentsIn(0, math.MaxInt64)
 	return all, told(l.confirmMissing(err))
 }
 
-func (l *Log) segments() ([]command.SegmentEntry, error) {
+// segmentsIn lists the segments of the log that reach into a range.
+func (l *Log) segmentsIn(from, to int64) ([]command.SegmentEntry, error) {
 	ctx, cancel := watchdog.WithTimeout(l.running, lookTimeout)
 	defer cancel()
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
@@ -133,7 +147,7 @@ func (l *Log) segments() ([]command.SegmentEntry, error) {
 		return nil, err
 	}
 	var all []command.SegmentEntry
-	for entry, err := range tree.Segments(ctx, tree.Start, tree.End) {
+	for entry, err := range tree.ScanSegments(ctx, max(from, tree.Start), to) {
 		if err != nil {
 			return nil, fmt.Errorf("list the remote segments of %s-%d: %w", l.topic.Name, l.tp.Partition, err)
 		}
@@ -148,16 +162,16 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 	if err != nil {
 		return nil, err
 	}
+	segments = slices.DeleteFunc(segments, func(entry command.SegmentEntry) bool {
+		return entry.EndOffset <= start || entry.BaseOffset >= end
+	})
 	var list abortedList
-	for _, entry := range segments {
-		if entry.EndOffset <= start || entry.BaseOffset >= end {
-			continue
-		}
-		listed, err := l.listed(l.running, entry)
+	for tail, err := range l.tails(l.running, segments, command.HasAbortedTransactions) {
 		if err != nil {
 			return nil, told(l.confirmMissing(err))
 		}
-		list.add(entry.BaseOffset, entry.EndOffset, listed)
+		list.add(segments[0].BaseOffset, segments[0].EndOffset, abortedIn(tail))
+		segments = segments[1:]
 	}
 	var all []storage.AbortedTransaction
 	for _, aborted := range list.all {
@@ -169,26 +183,26 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 	return all, nil
 }
 
-// listed returns the aborted transactions of one object, by their first offsets.
-func (l *Log) listed(ctx context.Context, entry command.SegmentEntry) ([]segment.AbortedTransaction, error) {
-	if entry.Flags&command.HasAbortedTransactions == 0 {
-		return nil, nil
+// abortedIn returns the aborted transactions of one object, by their first offsets. It accepts nil.
+func abortedIn(tail *segment.Tail) []segment.AbortedTransaction {
+	if tail == nil {
+		return nil
 	}
-	tail, err := l.tail(ctx, entry)
-	if err != nil {
-		return nil, err
-	}
-	return tail.Aborted(entry.BaseOffset, entry.EndOffset), nil
+	return tail.Aborted(tail.BaseOffset, tail.EndOffset)
 }
 
-func (l *Log) key(item command.Item) string {
-	return segment.KeyOfItem(l.topic.OriginID(l.options.ClusterID, item.Summary().Origin()), l.tp, item).String()
+func (l *Log) stored(entry command.SegmentEntry) Stored {
+	return Listed(l.keyOf(entry), entry)
 }
+
+func (l *Log) keyOf(item command.Item) segment.Key {
+	return segment.KeyOfItem(l.topic.OriginID(l.options.ClusterID, item.Summary().Origin()), l.tp, item)
+}
+
+func (l *Log) key(item command.Item) string { return l.keyOf(item).String() }
 
 func (l *Log) tail(ctx context.Context, entry command.SegmentEntry) (*segment.Tail, error) {
-	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return segment.ReadTail(ctx, l.options.Bucket, l.key(entry), entry.ObjectBytes, entry.TailBytes)
+	return l.readTail(ctx, l.stored(entry))
 }
 
 // find is the segment that begins at an offset.
@@ -204,24 +218,6 @@ func (l *Log) find(base int64) (command.SegmentEntry, error) {
 		err = fmt.Errorf("segment %d: %w", base, storage.ErrSegmentsChanged)
 	}
 	return entry, err
-}
-
-// Open opens the segment with a base offset.
-func (l *Log) Open(base int64) (*Source, error) {
-	entry, err := l.find(base)
-	if err != nil {
-		return nil, told(l.confirmMissing(err))
-	}
-	tail, err := l.tail(l.running, entry)
-	if err != nil {
-		return nil, told(l.confirmMissing(err))
-	}
-	return &Source{log: l, key: l.key(entry), tail: tail, unit: readUnit(tail)}, nil
-}
-
-// readUnit returns the size of one read of an object: a whole number of chunks.
-func readUnit(tail *segment.Tail) int64 {
-	return max(readBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
 }
 
 // Replace begins a segment that takes the place of those in [firstBase, endBase).

@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/lease"
-	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -111,7 +110,7 @@ func (s *Sink) upload(ctx context.Context) error {
 	if s.isHeld() {
 		return storage.ErrSegmentsChanged
 	}
-	last, err := l.tail(ctx, s.old[len(s.old)-1])
+	last, err := s.lastTail(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,9 +130,21 @@ func (s *Sink) upload(ctx context.Context) error {
 		return held.Explain(err)
 	}
 	s.entry = entry
+	if err := l.awaitTurn(ctx); err != nil {
+		return err
+	}
 	ctx, cancel = context.WithTimeout(ctx, l.options.Deadline) // the ids of the manifest objects are not renewed
 	defer cancel()
 	return l.swap(ctx, s, entry)
+}
+
+// lastTail returns the tail of the last old segment.
+func (s *Sink) lastTail(ctx context.Context) (*segment.Tail, error) {
+	last := s.old[len(s.old)-1]
+	if known := s.log.lastTail; known != nil && known.UploadID == last.UploadID {
+		return known, nil
+	}
+	return s.log.tail(ctx, last)
 }
 
 // put makes the object. What it says of leader epochs and producers is what the last of the old ones says. It is of
@@ -176,12 +187,11 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 
 // lost returns the lost offsets of the old segments, which only an erasure may turn into a gap that readers skip.
 func (s *Sink) lost(ctx context.Context) (lost []segment.Lost, err error) {
-	for _, old := range s.old {
-		if manifest.HasLost(old) {
-			tail, err := s.log.tail(ctx, old)
-			if err != nil {
-				return nil, err
-			}
+	for tail, err := range s.log.tails(ctx, s.old, command.HasLostOffsets) {
+		if err != nil {
+			return nil, err
+		}
+		if tail != nil {
 			lost = append(lost, tail.Lost...)
 		}
 	}

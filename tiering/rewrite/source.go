@@ -9,98 +9,190 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// readBytes is how much of an object is read with one request.
-const readBytes = 8 << 20
-
-// Source reads the batches of a segment object, in order. It is for one goroutine.
+// Source reads the batches of a segment object, in order. It is for one goroutine, which closes it.
 type Source struct {
-	log    *Log
-	key    string
-	tail   *segment.Tail
-	unit   int64  // bytes of a request: a whole number of what has a checksum
-	next   int64  // position of the next request
-	buffer []byte // read and not given out
-	memory []byte // that buffer is a part of
+	log     *Log
+	key     string
+	tail    *segment.Tail // nil until it is read
+	fetch   func() (block, error)
+	release func()
+
+	end    int64  // position after the current block
+	last   bool   // the current block is the last one
+	rest   []byte // of the current block
+	joined []byte // a batch that spans blocks
+	err    error  // of fetch
+}
+
+// source returns the batches of one object. It makes no request before the first one is read.
+func (r *Rewriter) source(ctx context.Context, object Stored, how reading) *Source {
+	var blocks *stream
+	return &Source{
+		key: object.Key.String(), tail: object.tail, end: how.position,
+		fetch: func() (block, error) {
+			if blocks == nil {
+				blocks = r.newStream(ctx, limit.Each([]Stored{object}), how)
+			}
+			return blocks.next()
+		},
+		release: func() { blocks.close() },
+	}
 }
 
 // Next is the next batch, valid until the next call; io.EOF is the end. The checksums of the object are right, which
 // were made of batches that had been checked.
 func (s *Source) Next() (record.Batch, error) {
-	batch, err := s.nextBatch(s.log.running)
+	batch, err := s.nextBatch()
 	if err != nil && err != io.EOF {
 		return nil, told(fmt.Errorf("read a batch of %s: %w", s.key, s.log.confirmMissing(err)))
+	}
+	if err == io.EOF {
+		s.log.lastTail = s.tail
 	}
 	return batch, err
 }
 
-func (s *Source) nextBatch(ctx context.Context) (record.Batch, error) {
-	if len(s.buffer) == 0 && s.next == s.tail.DataBytes {
-		return nil, io.EOF
+func (s *Source) nextBatch() (record.Batch, error) {
+	position := s.end - int64(len(s.rest))
+	batch, err := s.cut()
+	if err != nil && err != io.EOF {
+		return nil, fmt.Errorf("at position %d: %w", position, err)
 	}
-	err := s.fill(ctx, record.HeaderSize)
-	size := 0
-	if err == nil {
-		size, err = record.SizeOf(s.buffer)
-	}
-	if err == nil {
-		err = s.fill(ctx, size)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("at position %d: %w", s.next-int64(len(s.buffer)), err)
-	}
-	batch := record.Batch(s.buffer[:size:size])
-	s.buffer = s.buffer[size:]
-	return batch, nil
+	return batch, err
 }
 
-// seek moves a source that has read nothing to the batch at a position.
-func (s *Source) seek(ctx context.Context, position int64) error {
-	skipped := position % s.tail.ChunkBytes
-	s.next = position - skipped
-	if err := s.fill(ctx, int(skipped)); err != nil {
-		return err
+func (s *Source) cut() (record.Batch, error) {
+	for len(s.rest) == 0 {
+		if s.last {
+			return nil, io.EOF
+		}
+		if err := s.advance(); err != nil {
+			return nil, err
+		}
 	}
-	s.buffer = s.buffer[skipped:]
-	return nil
+	if size, err := record.SizeOf(s.rest); err == nil && size <= len(s.rest) {
+		batch := record.Batch(s.rest[:size:size])
+		s.rest = s.rest[size:]
+		return batch, nil
+	}
+	s.joined = s.joined[:0]
+	if err := s.join(record.HeaderSize); err != nil {
+		return nil, err
+	}
+	size, err := record.SizeOf(s.joined)
+	if err == nil {
+		err = s.join(size)
+	}
+	return slices.Clip(s.joined), err
 }
 
-// Close gives the memory back.
-func (s *Source) Close() { s.buffer, s.memory = nil, nil }
-
-// fill reads until so many bytes are there.
-func (s *Source) fill(ctx context.Context, size int) error {
-	for len(s.buffer) < size {
-		want := min(s.unit, s.tail.DataBytes-s.next)
-		if want == 0 {
-			return &segment.CorruptError{Position: s.next, Err: record.ErrShort}
+// join extends joined to a size.
+func (s *Source) join(size int) error {
+	for {
+		n := min(size-len(s.joined), len(s.rest))
+		s.joined, s.rest = append(s.joined, s.rest[:n]...), s.rest[n:]
+		if len(s.joined) == size {
+			return nil
 		}
-		left := len(s.buffer)
-		if need := left + int(want); cap(s.memory) < need {
-			memory := make([]byte, need)
-			copy(memory, s.buffer)
-			s.memory = memory
-		} else {
-			s.memory = s.memory[:cap(s.memory)]
-			copy(s.memory, s.buffer)
+		if s.last {
+			return &segment.CorruptError{Position: s.end, Err: record.ErrShort}
 		}
-		s.buffer = s.memory[:left+int(want)]
-		if err := s.read(ctx, s.buffer[left:]); err != nil {
-			s.buffer = s.buffer[:left]
+		if err := s.advance(); err != nil {
 			return err
 		}
-		s.next += want
 	}
-	return nil
 }
 
-func (s *Source) read(ctx context.Context, into []byte) error {
-	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return s.log.codec.Read(ctx, s.log.options.Bucket, s.key, s.tail, s.next, into)
+// advance moves to the next block.
+func (s *Source) advance() error {
+	if s.err != nil {
+		return s.err
+	}
+	var b block
+	if b, s.err = s.fetch(); s.err == nil {
+		s.tail, s.rest, s.last, s.end = b.tail, b.data, b.last, s.end+int64(len(b.data))
+	}
+	return s.err
+}
+
+// Close ends the reads, and gives the memory back.
+func (s *Source) Close() {
+	if s.release != nil {
+		s.release()
+	}
+	s.release, s.rest, s.joined, s.err = nil, nil, nil, io.ErrClosedPipe
+}
+
+// readAhead is the state of Log.ReadAhead.
+type readAhead struct {
+	endOffset int64
+	blocks    *stream                // nil if nothing is being read
+	entries   []command.SegmentEntry // whose blocks come next
+}
+
+func (a *readAhead) stop() {
+	a.blocks.close()
+	a.blocks, a.entries = nil, nil
+}
+
+// ReadAhead announces that segments will be opened in order, one at a time, up to an offset. Until stop is called, Open
+// also reads those that follow.
+func (l *Log) ReadAhead(endOffset int64) (stop func()) {
+	l.ahead.endOffset = endOffset
+	return func() {
+		l.ahead.stop()
+		l.ahead.endOffset = 0
+	}
+}
+
+// Open opens the segment with a base offset.
+func (l *Log) Open(base int64) (*Source, error) {
+	entry, err := l.find(base)
+	if err != nil {
+		return nil, told(l.confirmMissing(err))
+	}
+	if base < l.ahead.endOffset {
+		return l.openAhead(entry)
+	}
+	object := l.stored(entry)
+	if object.tail, err = l.tail(l.running, entry); err != nil {
+		return nil, told(l.confirmMissing(err))
+	}
+	s := l.source(l.running, object, reading{aheadBytes: aheadBytes})
+	s.log = l
+	return s, nil
+}
+
+// openAhead uses what was read ahead only if the manifest still lists the same object. An erasure may have replaced it,
+// and a sink that was begun after that would bring the erased records back.
+func (l *Log) openAhead(entry command.SegmentEntry) (*Source, error) {
+	a := &l.ahead
+	if len(a.entries) == 0 || a.entries[0] != entry {
+		a.stop()
+		following, err := l.segmentsIn(entry.EndOffset, a.endOffset)
+		if err != nil {
+			return nil, told(l.confirmMissing(err))
+		}
+		entries := append([]command.SegmentEntry{entry}, following...)
+		a.entries, a.blocks = entries, l.newStream(l.running, func(yield func(Stored, error) bool) {
+			for i := 0; i < len(entries) && yield(l.stored(entries[i]), nil); {
+				i++
+			}
+		}, reading{aheadBytes: aheadBytes})
+	}
+	a.entries = a.entries[1:]
+	s := &Source{log: l, key: l.key(entry), fetch: a.blocks.next}
+	s.release = func() {
+		if !s.last { // the next block is not the first one of the next object
+			a.stop()
+		}
+	}
+	return s, nil
 }
 
 func sortByFirst(all []storage.AbortedTransaction) {

@@ -147,7 +147,7 @@ func (p *plan) rebuild(ctx context.Context, items []command.Item, top bool) (reb
 			}
 			continue
 		}
-		inner, err := p.log.options.Manifests.Open(ctx, p.log.tp, reference)
+		inner, err := p.log.openSealed(ctx, reference)
 		if err == nil {
 			inner, err = p.rebuild(ctx, inner, false)
 		}
@@ -189,6 +189,9 @@ func (p *plan) seal(ctx context.Context, items []command.Item) (command.Referenc
 		UploadID: ids[0],
 	}, l.topic.Name, l.topic.Origin(), items)
 	p.consumed = append(p.consumed, ids[0])
+	if l.sealed != nil {
+		l.sealed[ids[0]] = items
+	}
 	return reference, l.options.Bucket.Put(ctx, l.key(reference), bytes.NewReader(data), int64(len(data)),
 		objectstore.PutOptions{CRC32C: reference.Checksum, HasCRC32C: true})
 }

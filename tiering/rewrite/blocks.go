@@ -1,0 +1,217 @@
+package rewrite
+
+import (
+	"context"
+	"iter"
+	"sync"
+
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// blockBytes is the size of one read. It takes about as long to transfer as a distant store takes to respond.
+	blockBytes = 2 << 20
+	// aheadBytes bounds the blocks that a rewrite has requested and not consumed.
+	aheadBytes = 32 << 20
+	// ScanBytes is the same for a Scan, of which several run at a time.
+	ScanBytes = 8 << 20
+	// tailsBytes bounds the tails that are read ahead.
+	tailsBytes = 4 << 20
+)
+
+// Stored names a segment object, which need not be in a manifest.
+type Stored struct {
+	Key   segment.Key
+	Bytes int64
+	Entry command.SegmentEntry // zero if it is not known
+
+	tail *segment.Tail // nil until it is read
+}
+
+// Listed returns the object of a manifest entry.
+func Listed(key segment.Key, entry command.SegmentEntry) Stored {
+	return Stored{Key: key, Bytes: entry.ObjectBytes, Entry: entry}
+}
+
+// isSmall reports whether one request reads the object with its tail.
+func (o *Stored) isSmall() bool {
+	return o.tail == nil && o.Entry.ObjectBytes > 0 && o.Entry.UnpackedBytes() <= blockBytes
+}
+
+// block is a verified part of an object's data. Every object has at least one.
+type block struct {
+	tail   *segment.Tail
+	data   []byte
+	last   bool    // of its object
+	pooled *[]byte // the memory of data, if it is from Rewriter.buffers
+}
+
+// reading says how objects are read.
+type reading struct {
+	aheadBytes int64
+	position   int64        // where the data starts that is read of each object; at a chunk
+	rate       *limit.Bytes // nil is unlimited
+}
+
+// part is the request for a block.
+type part struct {
+	object         *Stored
+	position, size int64
+}
+
+// blocks reads objects with concurrent requests, and yields their data in order. A block is valid until the loop body
+// returns. The caller stops at the first error.
+func (r *Rewriter) blocks(ctx context.Context, objects iter.Seq2[Stored, error], how reading) iter.Seq2[block, error] {
+	window := limit.Window[part]{
+		Items: objectstore.MaxRequests, Bytes: how.aheadBytes, Size: func(p part) int64 { return p.size },
+	}
+	read := func(ctx context.Context, p part) (block, error) { return r.readPart(ctx, p, how.rate) }
+	return func(yield func(block, error) bool) {
+		for b, err := range limit.Ordered(ctx, window, r.parts(ctx, objects, how.position), read) {
+			if !yield(b, err) {
+				return
+			}
+			if b.pooled != nil {
+				r.buffers.Put(b.pooled)
+			}
+		}
+	}
+}
+
+func (r *Rewriter) parts(ctx context.Context, objects iter.Seq2[Stored, error], from int64) iter.Seq2[part, error] {
+	window := limit.Window[Stored]{
+		Items: objectstore.MaxRequests, Bytes: tailsBytes,
+		Size: func(o Stored) int64 { return int64(o.Entry.TailBytes) },
+	}
+	withTail := func(ctx context.Context, o Stored) (_ *Stored, err error) {
+		if o.tail == nil && !o.isSmall() {
+			o.tail, err = r.readTail(ctx, o)
+		}
+		return &o, err
+	}
+	return func(yield func(part, error) bool) {
+		for o, err := range limit.Ordered(ctx, window, objects, withTail) {
+			if err != nil {
+				yield(part{}, err)
+				return
+			}
+			unit, end := int64(blockBytes), o.Entry.UnpackedBytes()
+			if !o.isSmall() {
+				unit, end = max(blockBytes/o.tail.ChunkBytes, 1)*o.tail.ChunkBytes, o.tail.DataBytes
+			}
+			for position := from; position == from || position < end; position += unit {
+				if !yield(part{o, position, min(unit, end-position)}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r *Rewriter) readPart(ctx context.Context, p part, rate *limit.Bytes) (b block, err error) {
+	if rate != nil {
+		if _, err := rate.Spend(ctx, p.size); err != nil {
+			return b, err
+		}
+	}
+	if p.size != blockBytes || p.object.isSmall() { // the tail of a small object outlasts its block
+		b.data = make([]byte, p.size)
+	} else if b.pooled, _ = r.buffers.Get().(*[]byte); b.pooled != nil {
+		b.data = *b.pooled
+	} else {
+		b.data = make([]byte, blockBytes)
+		b.pooled = new(b.data)
+	}
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	key := p.object.Key.String()
+	if p.object.isSmall() {
+		b.data, b.tail, err = r.codec.ReadWhole(ctx, r.options.Bucket, key, p.object.Entry, b.data)
+		b.last = true
+		return b, err
+	}
+	b.tail, b.last = p.object.tail, p.position+p.size == p.object.tail.DataBytes
+	if p.size == 0 {
+		return b, nil
+	}
+	return b, r.codec.Read(ctx, r.options.Bucket, key, b.tail, p.position, b.data)
+}
+
+func (r *Rewriter) readTail(ctx context.Context, o Stored) (*segment.Tail, error) {
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return segment.ReadTail(ctx, r.options.Bucket, o.Key.String(), o.Bytes, o.Entry.TailBytes)
+}
+
+// tails reads the tails of objects with concurrent requests, and yields them in order. For an object that is not
+// wanted it yields nil.
+func (l *Log) tails(ctx context.Context, entries []command.SegmentEntry, wanted command.SegmentFlags,
+) iter.Seq2[*segment.Tail, error] {
+	window := limit.Window[command.SegmentEntry]{
+		Items: objectstore.MaxRequests, Bytes: tailsBytes,
+		Size: func(entry command.SegmentEntry) int64 { return int64(entry.TailBytes) },
+	}
+	return limit.Ordered(ctx, window, limit.Each(entries),
+		func(ctx context.Context, entry command.SegmentEntry) (*segment.Tail, error) {
+			if entry.Flags&wanted == 0 {
+				return nil, nil
+			}
+			return l.tail(ctx, entry)
+		})
+}
+
+// stream gives out blocks on request. It has a goroutine, because iter.Pull does not allow calls from the log cleaner's
+// locked low-priority thread.
+type stream struct {
+	requests chan struct{}
+	results  chan streamed // closed when the reads have ended
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	begun    bool
+}
+
+type streamed struct {
+	block block
+	err   error
+}
+
+// newStream starts to read. The caller closes the stream.
+func (r *Rewriter) newStream(ctx context.Context, objects iter.Seq2[Stored, error], how reading) *stream {
+	ctx, cancel := context.WithCancel(ctx)
+	s := &stream{requests: make(chan struct{}, 1), results: make(chan streamed, 1), cancel: cancel}
+	s.running.Go(func() {
+		defer close(s.results)
+		for b, err := range r.blocks(ctx, objects, how) {
+			if s.results <- (streamed{b, err}); err != nil {
+				return
+			}
+			if _, more := <-s.requests; !more {
+				return
+			}
+		}
+	})
+	return s
+}
+
+// next returns a block that is valid until the next call. It is not called after an error or the last block.
+func (s *stream) next() (block, error) {
+	if s.begun {
+		s.requests <- struct{}{}
+	}
+	s.begun = true
+	result := <-s.results
+	return result.block, result.err
+}
+
+// close cancels the reads and waits for them. It accepts nil.
+func (s *stream) close() {
+	if s != nil {
+		s.cancel()
+		close(s.requests)
+		s.running.Wait()
+	}
+}

@@ -1,0 +1,105 @@
+package rewrite
+
+import (
+	"context"
+	"iter"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	// ShareBytes is the most that the work on one partition takes of a Room. It fits one object of any size, which is
+	// read in blocks, or small ones of that size in total.
+	ShareBytes = aheadBytes
+	// minWeight covers the buffers for a small object, and bounds the temporary files of a share to 128.
+	minWeight = 256 << 10
+)
+
+// Weight returns how much of a Room the work on an object of so many bytes takes.
+func Weight(bytes int64) int64 { return min(max(bytes, minWeight), ShareBytes) }
+
+// Room bounds the memory and the temporary files of a job that works on several partitions at a time.
+type Room struct{ bytes *semaphore.Weighted }
+
+// NewRoom returns a room of so many shares.
+func NewRoom(shares int64) *Room { return &Room{semaphore.NewWeighted(shares * ShareBytes)} }
+
+// Enter waits until there is room for some work. plan decides on the work and returns the sum of its weights. It is
+// called again after a wait, so that the work never starts from an outdated decision. Unless there is an error, the
+// caller calls leave.
+func (r *Room) Enter(ctx context.Context, plan func() (weight int64, err error)) (leave func(), err error) {
+	held := int64(0)
+	leave = func() { r.bytes.Release(held) }
+	for {
+		weight, err := plan()
+		if weight = min(weight, ShareBytes); err == nil && weight <= held {
+			return leave, nil
+		}
+		leave()
+		if held = weight; err != nil {
+			return nil, err
+		}
+		if r.bytes.TryAcquire(held) {
+			return leave, nil
+		}
+		if err := r.bytes.Acquire(ctx, held); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// InOrder replaces several objects of a log at a time, within one share, and yields the results in order. replace
+// works on the Log that it is given. It commits only after the loop body has accepted the previous result, so the
+// commits are those of a serial loop.
+func InOrder[R any](ctx context.Context, l *Log, entries []command.SegmentEntry,
+	replace func(context.Context, *Log, command.SegmentEntry) (R, error),
+) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
+		indexes, turns := make([]int, len(entries)), make([]chan struct{}, len(entries)+1)
+		for i := range entries {
+			indexes[i], turns[i+1] = i, make(chan struct{})
+		}
+		window := limit.Window[int]{
+			Items: objectstore.MaxRequests, Bytes: ShareBytes,
+			Size: func(i int) int64 { return Weight(entries[i].UnpackedBytes()) },
+		}
+		sealed, next := map[kafka.UUID][]command.Item{}, 1
+		work := func(ctx context.Context, i int) (R, error) {
+			own := *l
+			own.turn, own.sealed = turns[i], sealed
+			return replace(ctx, &own, entries[i])
+		}
+		for result, err := range limit.Ordered(ctx, window, limit.Each(indexes), work) {
+			if !yield(result, err) {
+				return
+			}
+			close(turns[next])
+			next++
+		}
+	}
+}
+
+// awaitTurn returns when a replacement may commit.
+func (l *Log) awaitTurn(ctx context.Context) error {
+	if l.turn != nil {
+		select {
+		case <-l.turn:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// openSealed returns the items of a manifest object. It does not download the one that the previous commit has written.
+func (l *Log) openSealed(ctx context.Context, reference command.Reference) ([]command.Item, error) {
+	if items, found := l.sealed[reference.UploadID]; found {
+		delete(l.sealed, reference.UploadID)
+		return items, nil
+	}
+	return l.options.Manifests.Open(ctx, l.tp, reference)
+}
