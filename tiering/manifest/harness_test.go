@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -34,8 +36,9 @@ type store struct {
 	items    []command.Item
 	bucket   *objectstore.Memory
 	registry *prometheus.Registry
-	gets     int
-	next     byte // of upload ids
+	gets     atomic.Int64
+	delay    time.Duration // of each request
+	next     byte          // of upload ids
 }
 
 func newStore(t failer) *store {
@@ -59,7 +62,8 @@ func (s *store) Items(asked kafka.TopicIDPartition) (*image.TierState, []command
 
 // Get implements segment.Getter.
 func (s *store) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
-	s.gets++
+	s.gets.Add(1)
+	time.Sleep(s.delay)
 	return s.bucket.Get(ctx, key, offset, dst)
 }
 

@@ -1,11 +1,14 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -19,30 +22,55 @@ func HasLost(items ...command.Item) bool {
 // lostKey names the lost ranges of an object in the cache.
 type lostKey kafka.UUID
 
+// lostTailBytes bounds the tails that one call of Lost reads at a time.
+const lostTailBytes = 4 << 20
+
 // Lost returns the lost ranges that overlap [from, to), in order. It reads only the objects that have some.
 func (t *Tree) Lost(ctx context.Context, from, to int64) (found []segment.Lost, err error) {
-	return t.lost(ctx, t.items, from, to)
-}
-
-func (t *Tree) lost(ctx context.Context, items []command.Item, from, to int64) (found []segment.Lost, err error) {
-	for _, item := range items[endingAfter(items, from):] {
-		if item.Summary().BaseOffset >= to || !HasLost(item) {
-			continue
-		}
-		var more []segment.Lost
-		if entry, isSegment := item.(command.SegmentEntry); isSegment {
-			more, err = t.lostOf(ctx, entry)
-		} else if inner, openErr := t.Open(ctx, item.(command.Reference)); openErr != nil {
-			err = openErr
-		} else {
-			more, err = t.lost(ctx, inner, from, to)
-		}
+	entries, err := t.withLost(ctx, t.items, from, to)
+	if err != nil {
+		return nil, err
+	}
+	window := limit.Window[command.SegmentEntry]{
+		Items: objectstore.MaxRequests, Bytes: lostTailBytes,
+		Size: func(entry command.SegmentEntry) int64 { return int64(entry.TailBytes) },
+	}
+	for more, err := range limit.Ordered(ctx, window, limit.Each(entries), t.lostOf) {
 		if err != nil {
 			return nil, err
 		}
 		found = append(found, more...)
 	}
 	return slices.DeleteFunc(found, func(l segment.Lost) bool { return l.EndOffset <= from || l.BaseOffset >= to }), nil
+}
+
+// withLost returns the segments in [from, to) that have lost offsets, in order.
+func (t *Tree) withLost(ctx context.Context, items []command.Item, from, to int64) (
+	entries []command.SegmentEntry, err error,
+) {
+	var marked []command.Item
+	for _, item := range overlapping(items, from, to) {
+		if !HasLost(item) {
+			continue
+		}
+		if entry, isSegment := item.(command.SegmentEntry); isSegment {
+			entries = append(entries, entry)
+		} else {
+			marked = append(marked, item)
+		}
+	}
+	for inner, err := range t.openAll(ctx, marked) {
+		if err != nil {
+			return nil, err
+		}
+		more, err := t.withLost(ctx, inner, from, to)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, more...)
+	}
+	slices.SortFunc(entries, func(a, b command.SegmentEntry) int { return cmp.Compare(a.BaseOffset, b.BaseOffset) })
+	return entries, nil
 }
 
 func (t *Tree) lostOf(ctx context.Context, entry command.SegmentEntry) ([]segment.Lost, error) {

@@ -271,11 +271,11 @@ func TestAMillionSegmentsNeedTwoLoads(t *testing.T) {
 		t.Errorf("%d items at the top", n)
 	}
 	entry, ok, err := tree.Find(t.Context(), 123_456)
-	if err != nil || !ok || entry.BaseOffset != 123_450 || s.gets > 2 {
-		t.Errorf("%+v, %v, %v after %d loads", entry, ok, err, s.gets)
+	if err != nil || !ok || entry.BaseOffset != 123_450 || s.gets.Load() > 2 {
+		t.Errorf("%+v, %v, %v after %d loads", entry, ok, err, s.gets.Load())
 	}
-	if _, _, err := tree.Find(t.Context(), 123_456); err != nil || s.gets > 2 {
-		t.Errorf("%v: what is in memory was loaded again, %d times", err, s.gets)
+	if _, _, err := tree.Find(t.Context(), 123_456); err != nil || s.gets.Load() > 2 {
+		t.Errorf("%v: what is in memory was loaded again, %d times", err, s.gets.Load())
 	}
 }
 
@@ -295,8 +295,8 @@ func TestTheCacheIsBounded(t *testing.T) {
 			t.Fatalf("%v bytes are kept", got)
 		}
 	}
-	if s.gets < 100 {
-		t.Errorf("only %d loads: the limit does not bite", s.gets)
+	if s.gets.Load() < 100 {
+		t.Errorf("only %d loads: the limit does not bite", s.gets.Load())
 	}
 }
 
@@ -314,8 +314,8 @@ func TestManyWhoAskAtOnceLoadOnce(t *testing.T) {
 		})
 	}
 	group.Wait()
-	if s.gets != 1 {
-		t.Errorf("%d loads", s.gets)
+	if s.gets.Load() != 1 {
+		t.Errorf("%d loads", s.gets.Load())
 	}
 }
 

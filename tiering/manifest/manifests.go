@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -62,9 +63,24 @@ type kept struct {
 // loading is a sealed object on its way.
 type loading struct {
 	asked time.Time
-	done  chan struct{} // closed when the next two are set
-	items []command.Item
-	err   error
+	// progress is when the request last waited for its turn or received data, in nanoseconds since asked.
+	progress atomic.Int64
+	done     chan struct{} // closed when the next two are set
+	items    []command.Item
+	err      error
+}
+
+func (l *loading) silentSince() time.Time { return l.asked.Add(time.Duration(l.progress.Load())) }
+
+// await waits for the load. It fails if the store does not respond, but not because the request is queued.
+func (l *loading) await(ctx context.Context) error {
+	for {
+		err := objectstore.Await(ctx, l.done, l.silentSince())
+		if err == nil || ctx.Err() != nil || time.Since(l.silentSince()) >= objectstore.StalledAfter {
+			return err
+		}
+		watchdog.Progress(ctx)
+	}
 }
 
 // New makes manifests. Nothing is loaded before it is asked for.
@@ -203,10 +219,10 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 				m.fetch(ctx, under, key, reference)
 				return under.items, under.err
 			}
-			m.fetchApart(under, key, reference)
+			m.fetchApart(objectstore.FlowOf(ctx), under, key, reference)
 		}
 		m.mu.Unlock()
-		if err := objectstore.Await(ctx, under.done, under.asked); err != nil {
+		if err := under.await(ctx); err != nil {
 			return nil, err
 		}
 		if !errors.Is(under.err, context.Canceled) && !errors.Is(under.err, context.DeadlineExceeded) {
@@ -218,8 +234,8 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 
 // fetchApart is fetch for loads that do not end with the request that asked for them: a poll waits for half a second,
 // and the next one would begin anew. It needs mu.
-func (m *Manifests) fetchApart(under *loading, key segment.Key, reference command.Reference) {
-	base := m.base
+func (m *Manifests) fetchApart(flow any, under *loading, key segment.Key, reference command.Reference) {
+	base := objectstore.WithFlow(m.base, flow)
 	m.work.Go(func() {
 		ctx, cancel := watchdog.WithTimeout(base, loadDeadline)
 		defer cancel()
@@ -244,6 +260,7 @@ func (m *Manifests) Run(ctx context.Context) {
 
 // fetch loads a sealed object for all who wait for it.
 func (m *Manifests) fetch(ctx context.Context, under *loading, key segment.Key, reference command.Reference) {
+	ctx = watchdog.OnProgress(ctx, func() { under.progress.Store(int64(time.Since(under.asked))) })
 	under.items, under.err = m.read(ctx, key, reference)
 	if under.err == nil {
 		m.keep(&kept{key: key.UploadID, bytes: treeBytes + itemBytes*int64(len(under.items)), items: under.items})

@@ -7,8 +7,10 @@ import (
 	"sort"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -45,6 +47,12 @@ func endingAfter(items []command.Item, offset int64) int {
 	return sort.Search(len(items), func(i int) bool { return items[i].Summary().EndOffset > offset })
 }
 
+// overlapping returns the items that end after from and begin before to.
+func overlapping(items []command.Item, from, to int64) []command.Item {
+	items = items[endingAfter(items, from):]
+	return items[:sort.Search(len(items), func(i int) bool { return items[i].Summary().BaseOffset >= to })]
+}
+
 // Find is the segment that answers for an offset. There is none if the offset is past the end, or below the first one.
 func (t *Tree) Find(ctx context.Context, offset int64) (entry command.SegmentEntry, found bool, err error) {
 	items := t.items
@@ -63,8 +71,7 @@ func (t *Tree) Find(ctx context.Context, offset int64) (entry command.SegmentEnt
 	}
 }
 
-// Segments yields the segments that reach into [from, to), in order. Sealed objects are loaded one by one as they are
-// come to; an error ends it.
+// Segments yields the segments that reach into [from, to), in order. An error ends it.
 func (t *Tree) Segments(ctx context.Context, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return func(yield func(command.SegmentEntry, error) bool) {
 		t.walk(ctx, t.items, from, to, func(item command.Item, err error) bool {
@@ -87,29 +94,55 @@ func (t *Tree) Walk(ctx context.Context, from, to int64) iter.Seq2[command.Item,
 func (t *Tree) walk(ctx context.Context, items []command.Item, from, to int64,
 	yield func(command.Item, error) bool,
 ) (goesOn bool) {
-	for _, item := range items[endingAfter(items, from):] {
-		if item.Summary().BaseOffset >= to {
-			return false
-		}
-		if !yield(item, nil) {
-			return false
-		}
-		reference, sealed := item.(command.Reference)
-		if !sealed {
-			continue
-		}
-		inner, err := t.Open(ctx, reference)
-		if err != nil {
-			if !yield(item, err) {
+	items = overlapping(items, from, to)
+	next := 0
+	yieldThroughReference := func() bool {
+		for sealed := false; !sealed && next < len(items); next++ {
+			if _, sealed = items[next].(command.Reference); !yield(items[next], nil) {
 				return false
 			}
-			continue
 		}
-		if !t.walk(ctx, inner, from, to, yield) {
+		return true
+	}
+	if !yieldThroughReference() {
+		return false
+	}
+	for inner, err := range t.openAll(ctx, items) {
+		if err != nil {
+			goesOn = yield(items[next-1], err)
+		} else {
+			goesOn = t.walk(ctx, inner, from, to, yield)
+		}
+		if !goesOn || !yieldThroughReference() {
 			return false
 		}
 	}
 	return true
+}
+
+// openAll yields the content of each reference among some items, in order. It loads 1, 4, 16 and then MaxRequests of
+// them at a time, so that a walk that ends early wastes little.
+func (t *Tree) openAll(ctx context.Context, items []command.Item) iter.Seq2[[]command.Item, error] {
+	return func(yield func([]command.Item, error) bool) {
+		var references []command.Reference
+		for _, item := range items {
+			if reference, sealed := item.(command.Reference); sealed {
+				references = append(references, reference)
+			}
+		}
+		window := limit.Window[command.Reference]{Items: objectstore.MaxRequests}
+		for count := 1; len(references) > 0; count *= 4 {
+			if count >= window.Items || count > len(references) {
+				count = len(references)
+			}
+			for inner, err := range limit.Ordered(ctx, window, limit.Each(references[:count]), t.Open) {
+				if !yield(inner, err) {
+					return
+				}
+			}
+			references = references[count:]
+		}
+	}
 }
 
 // FindTimestamp is the first segment that may hold a record at or after offset from with a timestamp at or after the
@@ -188,8 +221,13 @@ func (t *Tree) maxTimestamp(ctx context.Context, items []command.Item, from int6
 // Straddling is the segment in which offset from lies such that the record with its largest timestamp comes before
 // from: its entry does not tell the largest timestamp of the rest.
 func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry, bool, error) {
+	// A reference whose largest timestamp is not cut off hides no larger one, so it need not be loaded.
+	isCut := func(s command.Summary) bool { return s.MaxTimestampOffset >= 0 && s.MaxTimestampOffset < from }
+	if i := endingAfter(t.items, from); i == len(t.items) || !isCut(t.items[i].Summary()) {
+		return command.SegmentEntry{}, false, nil
+	}
 	entry, found, err := t.Find(ctx, from)
-	return entry, found && entry.MaxTimestampOffset >= 0 && entry.MaxTimestampOffset < from, err
+	return entry, found && isCut(entry.Summary()), err
 }
 
 // Live is the part of the manifest that the log consists of: the top level with the reference in which the log start
