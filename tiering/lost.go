@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
 )
@@ -20,6 +23,9 @@ type Loss struct {
 	Ranges    []segment.Lost // empty if the bucket cannot be read
 }
 
+// lossesAtOnce bounds the partitions whose lost offsets are read at a time. Each may hold 4 MiB of tails.
+const lossesAtOnce = 16
+
 // Losses returns the partitions that this broker leads and that have lost offsets above their log start offset.
 func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 	m.mu.RLock()
@@ -29,13 +35,19 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 	slices.SortFunc(tasks, func(a, b *upload.Task) int {
 		return cmp.Compare(a.Partition().Name.Partition, b.Partition().Name.Partition)
 	})
-	for _, task := range tasks {
+	read := func(ctx context.Context, task *upload.Task) (*Loss, error) {
 		tree, err := m.manifests.Get(ctx, task.Partition().ID)
 		if err != nil {
-			continue // it was deleted
+			return nil, err // it was deleted
 		}
 		if ranges, err := tree.Lost(ctx, tree.ShownStart, tree.End); err != nil || len(ranges) > 0 {
-			losses = append(losses, Loss{Partition: task.Partition().Name, Ranges: ranges})
+			return &Loss{Partition: task.Partition().Name, Ranges: ranges}, nil
+		}
+		return nil, nil
+	}
+	for loss := range limit.Ordered(ctx, limit.Window[*upload.Task]{Items: lossesAtOnce}, limit.Each(tasks), read) {
+		if loss != nil {
+			losses = append(losses, *loss)
 		}
 	}
 	return losses
@@ -60,19 +72,23 @@ func (m *Manager) confirmRemote(ctx context.Context, id kafka.TopicIDPartition, 
 	if tree.End < to {
 		return fmt.Errorf("the remote segments end at offset %d, below %d", tree.End, to)
 	}
-	for entry, err := range tree.Segments(ctx, max(from, tree.Start), to) {
-		if err != nil {
-			return err
-		}
+	confirm := func(ctx context.Context, entry command.SegmentEntry) (none struct{}, err error) {
 		key := tree.Key(entry).String()
 		info, err := m.options.Bucket.Stat(ctx, key)
 		if err != nil {
-			return fmt.Errorf("look for %s: %w", key, err)
+			return none, fmt.Errorf("look for %s: %w", key, err)
 		}
 		if info.Size != entry.ObjectBytes {
-			return fmt.Errorf("%s has %d bytes instead of %d", key, info.Size, entry.ObjectBytes)
+			return none, fmt.Errorf("%s has %d bytes instead of %d", key, info.Size, entry.ObjectBytes)
 		}
 		watchdog.Progress(ctx)
+		return none, nil
+	}
+	window := limit.Window[command.SegmentEntry]{Items: objectstore.MaxRequests}
+	for _, err := range limit.Ordered(ctx, window, tree.Segments(ctx, max(from, tree.Start), to), confirm) {
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
