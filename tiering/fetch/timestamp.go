@@ -1,15 +1,17 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sort"
-	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -26,6 +28,9 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 			if !may || err != nil {
 				return err
 			}
+			if found, ok = r.timestampOnDisk(tp, entry, timestamp, from); ok {
+				return nil
+			}
 			found, ok, err = r.timestampIn(ctx, segmentOf(tree, entry), timestamp, from)
 			if ok || err != nil {
 				return err
@@ -39,8 +44,22 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	return found, ok, nil
 }
 
-// lookUpDeadline ends a look-up before its client gives it up.
-const lookUpDeadline = 25 * time.Second
+// timestampOnDisk searches a segment in the local log, if that still has it. The bucket decides whatever it does not
+// find.
+func (r *Reader) timestampOnDisk(tp kafka.TopicIDPartition, entry command.SegmentEntry, timestamp, from int64) (
+	storage.TimestampOffset, bool,
+) {
+	from = max(from, entry.BaseOffset)
+	log, err := r.options.Local(tp)
+	if err != nil || log.TopicID() != tp.ID || log.LocalLogStartOffset() > from {
+		return storage.TimestampOffset{}, false
+	}
+	found, ok, err := log.OffsetForTimestamp(timestamp, min(entry.EndOffset, log.HighWatermark()))
+	return found, ok && err == nil && found.Offset >= from && log.LocalLogStartOffset() <= from
+}
+
+// lookUpFlow is the flow of the look-ups that no request has started, such as those of share groups.
+type lookUpFlow struct{}
 
 // lookUp runs a look-up with the manifest, as one of the requests that may be under way.
 func (r *Reader) lookUp(
@@ -50,12 +69,14 @@ func (r *Reader) lookUp(
 		return err
 	}
 	defer r.leave()
-	within, cancel := context.WithTimeout(ctx, lookUpDeadline)
-	defer cancel()
-	if err := r.awaitRun(within); err != nil {
+	// Downloads outlive their request, so the remaining partitions of one that has ended must not start any.
+	if err := cmp.Or(ctx.Err(), r.awaitRun(ctx)); err != nil {
 		return err
 	}
-	err := r.withTree(within, tp, func(tree *manifest.Tree) error { return use(within, tree) })
+	if objectstore.FlowOf(ctx) == nil {
+		ctx = objectstore.WithFlow(ctx, lookUpFlow{})
+	}
+	err := r.withTree(ctx, tp, func(tree *manifest.Tree) error { return use(ctx, tree) })
 	if err != nil {
 		return r.judge(ctx, r.topicName(tp), fmt.Errorf("look up a timestamp in %s: %w", tp, err))
 	}
