@@ -38,6 +38,7 @@ import (
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/attach"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // front is the last stage of a node: the listeners for clients and for HTTP, with what they show, and the registration,
@@ -213,6 +214,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		FetchSessionSlots:        b.Config.Fetch.SessionSlots,
 		RemoteListOffsetsTimeout: func() time.Duration { return b.Live().Tier.ListOffsetsTimeout },
 		VerifyTransactions:       func() bool { return b.Live().VerifyTransactions },
+		WithFlow:                 objectstore.WithFlow,
 	}
 }
 

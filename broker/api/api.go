@@ -99,6 +99,8 @@ type Options struct {
 	FetchSessionSlots        int                  // max.incremental.fetch.session.cache.slots
 	RemoteListOffsetsTimeout func() time.Duration // remote.list.offsets.request.timeout.ms
 	VerifyTransactions       func() bool          // transaction.partition.verification.enable
+	// WithFlow gives the work of a request its own share of the object store. It may be nil.
+	WithFlow func(ctx context.Context, key any) context.Context
 	// ExportsTables allows firn.export.table. An embedded node cannot start the process for it.
 	ExportsTables bool
 }

@@ -8,9 +8,11 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // deleteRecords serves DeleteRecords v0–v2: it moves the log start offset. −1 means the high watermark. Whatever was
@@ -50,16 +52,54 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 	return reply
 }
 
+// recordDeletion is one partition of a request, with its place in the response.
+type recordDeletion struct {
+	partition *replica.Partition
+	offset    int64
+	repeated  bool // the request has named the partition before
+	answer    *kmsg.DeleteRecordsResponseTopicPartition
+}
+
+// deleteAll works on several partitions at a time, because each may wait for a part of its manifest, the metastore and
+// the disk.
 func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.DeleteRecordsRequest,
 	written *ownWrites,
 ) *kmsg.DeleteRecordsResponse {
-	resp := kmsg.NewPtrDeleteRecordsResponse()
+	resp, deletions := h.planDeletions(request, written)
+	run := func(ctx context.Context, d *recordDeletion) (_ *recordDeletion, err error) {
+		if !d.repeated {
+			d.answer.LowWatermark, err = d.partition.DeleteRecords(ctx, d.offset)
+		}
+		return d, err
+	}
+	ctx = h.inFlow(ctx, request)
+	for d, err := range limit.Ordered(ctx, limit.Window[*recordDeletion]{Items: partitionsAtOnce},
+		limit.Each(deletions), run) {
+		if d.repeated { // only now has the earlier one ended
+			d.answer.LowWatermark, err = d.partition.DeleteRecords(ctx, d.offset)
+		}
+		topic := d.partition.TopicPartition().Topic
+		h.auditChange(who, commitError(err), "records deleted",
+			"topic", topic, "partition", d.answer.Partition, "before", max(d.offset, d.answer.LowWatermark))
+		if err != nil {
+			h.failDeletion(topic, d.answer, err)
+		}
+	}
+	return resp
+}
+
+// planDeletions returns a response with the errors of the rejected partitions, and the deletions of the others.
+func (h *Handlers) planDeletions(request *kmsg.DeleteRecordsRequest, written *ownWrites) (
+	resp *kmsg.DeleteRecordsResponse, deletions []*recordDeletion,
+) {
+	resp, named := kmsg.NewPtrDeleteRecordsResponse(), map[*replica.Partition]bool{}
 	for i := range request.Topics {
 		asked := &request.Topics[i]
 		topic := kmsg.NewDeleteRecordsResponseTopic()
 		topic.Topic = asked.Topic
-		for _, one := range asked.Partitions {
-			answer := kmsg.NewDeleteRecordsResponseTopicPartition()
+		topic.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(asked.Partitions))
+		for j, one := range asked.Partitions {
+			answer := &topic.Partitions[j]
 			answer.Partition, answer.LowWatermark = one.Partition, -1
 			p, err := h.partition(asked.Topic, one.Partition)
 			if err == nil {
@@ -68,21 +108,21 @@ func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.D
 			if err == nil {
 				err = written.unseen(p)
 			}
-			if err == nil {
-				answer.LowWatermark, err = p.DeleteRecords(ctx, one.Offset)
-				h.auditChange(who, commitError(err), "records deleted",
-					"topic", asked.Topic, "partition", one.Partition, "before", max(one.Offset, answer.LowWatermark))
-			}
 			if err != nil {
-				answer.ErrorCode = int16(kafka.CodeOf(err))
-				h.options.Logger.Debug("failed to delete records",
-					"topic", asked.Topic, "partition", one.Partition, "err", err)
+				h.failDeletion(asked.Topic, answer, err)
+				continue
 			}
-			topic.Partitions = append(topic.Partitions, answer)
+			deletions = append(deletions, &recordDeletion{partition: p, offset: one.Offset, repeated: named[p], answer: answer})
+			named[p] = true
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return resp
+	return resp, deletions
+}
+
+func (h *Handlers) failDeletion(topic string, answer *kmsg.DeleteRecordsResponseTopicPartition, err error) {
+	answer.ErrorCode = int16(kafka.CodeOf(commitError(err)))
+	h.options.Logger.Debug("failed to delete records", "topic", topic, "partition", answer.Partition, "err", err)
 }
 
 // awaitDeletions waits for the followers, which hear of all deletions with their next fetch.

@@ -265,6 +265,8 @@ type fakeRemote struct {
 	byTime   storage.TimestampOffset
 	found    bool
 	advanced []int64
+	// wait, if set, stands for the requests of a look-up by time or of AdvanceStart.
+	wait func(context.Context, kafka.TopicIDPartition) error
 }
 
 func (f *fakeRemote) StartRead(_ context.Context, _ kafka.TopicIDPartition, req storage.RemoteReadRequest,
@@ -277,19 +279,25 @@ func (f *fakeRemote) StartRead(_ context.Context, _ kafka.TopicIDPartition, req 
 	done(f.read(req))
 }
 
-func (f *fakeRemote) OffsetForTimestamp(context.Context, kafka.TopicIDPartition, int64) (
+func (f *fakeRemote) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, _ int64) (
 	storage.TimestampOffset, bool, error,
 ) {
+	if f.wait != nil {
+		return f.byTime, f.found, f.wait(ctx, tp)
+	}
 	return f.byTime, f.found, nil
 }
 
-func (f *fakeRemote) MaxTimestamp(context.Context, kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
-	return f.byTime, f.found, nil
+func (f *fakeRemote) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
+	return f.OffsetForTimestamp(ctx, tp, 0)
 }
 
 func (f *fakeRemote) CheckReadable(context.Context, kafka.TopicIDPartition, int64) error { return nil }
 
-func (f *fakeRemote) AdvanceStart(_ context.Context, _ kafka.TopicIDPartition, offset int64) error {
+func (f *fakeRemote) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error {
+	if f.wait != nil {
+		return f.wait(ctx, tp)
+	}
 	f.advanced = append(f.advanced, offset)
 	return nil
 }

@@ -2,17 +2,24 @@ package api
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/watchdog"
 )
+
+// partitionsAtOnce is how many partitions of one request may wait for the object store at a time. It is as many
+// requests as a store gets.
+const partitionsAtOnce = 64
 
 // listOffsets serves ListOffsets v1–v11: by time, and the special times −1 latest, −2 earliest, −3 largest time
 // (KIP-734), −4 earliest local (KIP-405), −5 latest tiered (KIP-1005), −6 earliest pending upload (KIP-1023). Whatever
@@ -26,8 +33,8 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 	var denied []kmsg.ListOffsetsResponseTopic
 	request.Topics, denied = topicsToList(h.caller(req), request.Topics)
 	timeout := h.options.RemoteListOffsetsTimeout()
-	if req.Version >= 10 && request.TimeoutMillis > 0 {
-		timeout = min(timeout, time.Duration(request.TimeoutMillis)*time.Millisecond)
+	if own, set := ownTimeout(request); set {
+		timeout = min(timeout, own)
 	}
 	var written ownWrites
 	for i := range request.Topics {
@@ -40,14 +47,17 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 		}
 	}
 	reply := later(req, func(ctx context.Context) kmsg.Response {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
 		resp := h.listAll(ctx, request, &written)
 		resp.Topics = append(resp.Topics, denied...)
 		return resp
 	})
 	reply.Wait = written.await(h.options.Replicas, timeout)
 	return reply
+}
+
+// ownTimeout returns the timeout of a request that has one (KIP-1075).
+func ownTimeout(request *kmsg.ListOffsetsRequest) (timeout time.Duration, set bool) {
+	return time.Duration(request.TimeoutMillis) * time.Millisecond, request.Version >= 10 && request.TimeoutMillis > 0
 }
 
 // reachesToTheEnd tells whether the newest record may be the answer.
@@ -58,6 +68,7 @@ func reachesToTheEnd(timestamp int64) bool {
 func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest, written *ownWrites,
 ) *kmsg.ListOffsetsResponse {
 	resp := kmsg.NewPtrListOffsetsResponse()
+	var searches []offsetLookUp
 	for i := range request.Topics {
 		asked := &request.Topics[i]
 		if len(asked.Partitions) == 0 {
@@ -65,6 +76,7 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 		}
 		topic := kmsg.NewListOffsetsResponseTopic()
 		topic.Topic = asked.Topic
+		topic.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions)) // look-ups point into it
 		named := map[int32]int{}
 		for j := range asked.Partitions {
 			named[asked.Partitions[j].Partition]++
@@ -80,30 +92,85 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 			case one.Timestamp < 0 && request.Version < specialTimestampFrom(one.Timestamp):
 				topic.Partitions = append(topic.Partitions, notListed(one.Partition, kafka.UnsupportedVersion))
 			default:
-				answer := h.listOne(ctx, asked.Topic, one, request, written)
-				if answer.ErrorCode == int16(kafka.OffsetNotAvailable) && request.Version < offsetNotAvailableFrom {
-					answer.ErrorCode = int16(kafka.LeaderNotAvailable)
+				topic.Partitions = append(topic.Partitions, notListed(one.Partition, kafka.None))
+				lookUp := offsetLookUp{asked: one, answer: &topic.Partitions[len(topic.Partitions)-1]}
+				var err error
+				if lookUp.partition, err = h.partition(asked.Topic, one.Partition); err == nil {
+					err = written.unseen(lookUp.partition)
 				}
-				topic.Partitions = append(topic.Partitions, answer)
+				switch {
+				case err != nil:
+					lookUp.fail(request, err)
+				case replica.SearchesRecords(one.Timestamp):
+					searches = append(searches, lookUp)
+				default:
+					h.listOne(ctx, request, lookUp)
+				}
 			}
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	if len(searches) > 0 {
+		h.searchAll(ctx, request, searches)
+	}
 	return resp
 }
 
-func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOffsetsRequestTopicPartition,
-	request *kmsg.ListOffsetsRequest, written *ownWrites,
-) kmsg.ListOffsetsResponseTopicPartition {
-	answer := notListed(asked.Partition, kafka.None)
-	p, err := h.partition(topic, asked.Partition)
-	if err == nil {
-		err = written.unseen(p)
+// offsetLookUp is one partition of a request, with its place in the response.
+type offsetLookUp struct {
+	partition *replica.Partition
+	asked     *kmsg.ListOffsetsRequestTopicPartition
+	answer    *kmsg.ListOffsetsResponseTopicPartition
+}
+
+func (l offsetLookUp) fail(request *kmsg.ListOffsetsRequest, err error) {
+	code := kafka.CodeOf(err)
+	switch {
+	case code == kafka.OffsetNotAvailable && request.Version < offsetNotAvailableFrom:
+		code = kafka.LeaderNotAvailable
+	case code == kafka.UnknownServerError && errors.Is(err, context.DeadlineExceeded):
+		code = kafka.RequestTimedOut
 	}
-	if err != nil {
-		answer.ErrorCode = int16(kafka.CodeOf(err))
-		return answer
+	*l.answer = notListed(l.asked.Partition, code)
+}
+
+// searchAll runs the look-ups that search records, those of tiered partitions in parallel. The broker's timeout counts
+// from the last result, so that the number of partitions alone never fails a request. The request's own is absolute.
+func (h *Handlers) searchAll(ctx context.Context, request *kmsg.ListOffsetsRequest, searches []offsetLookUp) {
+	if timeout, set := ownTimeout(request); set {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
 	}
+	ctx, cancel := watchdog.WithTimeout(h.inFlow(ctx, request), h.options.RemoteListOffsetsTimeout())
+	defer cancel()
+	var remote errgroup.Group
+	remote.SetLimit(partitionsAtOnce)
+	for _, lookUp := range searches {
+		if !lookUp.partition.ShowsRemote() {
+			h.listOne(ctx, request, lookUp)
+			continue
+		}
+		remote.Go(func() error {
+			if h.listOne(ctx, request, lookUp); lookUp.answer.ErrorCode == 0 {
+				watchdog.Progress(ctx)
+			}
+			return nil
+		})
+	}
+	_ = remote.Wait() // the errors are in the response
+}
+
+// inFlow returns a context whose requests to the object store form one flow.
+func (h *Handlers) inFlow(ctx context.Context, request kmsg.Request) context.Context {
+	if h.options.WithFlow == nil {
+		return ctx
+	}
+	return h.options.WithFlow(ctx, request)
+}
+
+func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest, lookUp offsetLookUp) {
+	p, asked, answer := lookUp.partition, lookUp.asked, lookUp.answer
 	found, err := p.FindOffset(ctx, replica.OffsetQuery{
 		Timestamp:          asked.Timestamp,
 		CurrentLeaderEpoch: kafka.LeaderEpoch(asked.CurrentLeaderEpoch),
@@ -111,22 +178,24 @@ func (h *Handlers) listOne(ctx context.Context, topic string, asked *kmsg.ListOf
 		Debugging:          request.ReplicaID == debuggingReplica,
 	})
 	if err != nil {
-		answer.ErrorCode = int16(kafka.CodeOf(err))
-		h.options.Logger.Debug("failed to look up offset", "topic", topic, "partition", asked.Partition, "err", err)
-		return answer
+		lookUp.fail(request, err)
+		h.options.Logger.Debug("failed to look up offset",
+			"topic", p.TopicPartition().Topic, "partition", asked.Partition, "err", err)
+		return
 	}
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
-	if brokerinfo.Asked(&request.UnknownTags) {
-		brokerinfo.AddFollowers(&answer, followersOf(p))
-		if asked.Timestamp == replica.TimestampEarliest && request.ReplicaID != debuggingReplica {
-			start, err := p.KeptStart(h.options.Metadata.ElapsedMs())
-			if err != nil {
-				return notListed(asked.Partition, kafka.CodeOf(err))
-			}
-			brokerinfo.AddKeptStart(&answer, start)
-		}
+	if !brokerinfo.Asked(&request.UnknownTags) {
+		return
 	}
-	return answer
+	brokerinfo.AddFollowers(answer, followersOf(p))
+	if asked.Timestamp == replica.TimestampEarliest && request.ReplicaID != debuggingReplica {
+		start, err := p.KeptStart(h.options.Metadata.ElapsedMs())
+		if err != nil {
+			lookUp.fail(request, err)
+			return
+		}
+		brokerinfo.AddKeptStart(answer, start)
+	}
 }
 
 // debuggingReplica is the replica id by which a tool asks a replica about its own log, whether it leads or not.

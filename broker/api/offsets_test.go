@@ -365,7 +365,7 @@ func TestHotPartitionsDoNotWaitForColdOnes(t *testing.T) {
 
 func (n *testNode) commitRemote(tp kafka.TopicIDPartition, base, end int64) {
 	n.t.Helper()
-	upload := kafka.UUID{1}
+	upload := kafka.UUID{1, byte(tp.Partition)}
 	for _, cmd := range []command.Command{
 		command.OpenTier{Partition: tp},
 		command.ReserveUploads{Partition: tp, UploadIDs: []kafka.UUID{upload}, DeadlineMs: 1 << 40},

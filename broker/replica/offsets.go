@@ -40,6 +40,12 @@ func (q OffsetQuery) limit(log *storage.Log) int64 {
 	return limit(log, q.Isolation)
 }
 
+// SearchesRecords reports whether FindOffset searches records for a timestamp, and so may read from the object store.
+func SearchesRecords(timestamp int64) bool { return timestamp >= 0 || timestamp == TimestampMax }
+
+// ShowsRemote reports whether clients see records that only the object store has.
+func (p *Partition) ShowsRemote() bool { return p.log != nil && showsRemote(p.log) }
+
 // FindOffset answers one partition of ListOffsets. Look-ups by time may have to ask the object store: they block until
 // ctx is done, so they belong into the waiting phase of a request.
 func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.TimestampOffset, error) {
