@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -147,12 +148,24 @@ func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions
 	if to != nil && to.From.Kind == records.AtTimestamp {
 		timestamps = append(timestamps, to.From.Value)
 	}
-	listed := [3]offsets{{}, {}, {}}
-	for leader, asked := range led {
+	type answers = [3]offsets // for each of timestamps
+	ask := func(ctx context.Context, leader kafka.BrokerID) (answers, error) {
+		found, asked := answers{{}, {}, {}}, led[leader]
 		for i, timestamp := range timestamps {
-			if err := listOffsets(ctx, c, leader, offsetsRequest(asked, timestamp), listed[i]); err != nil {
-				return nil, fmt.Errorf("list the offsets of %s: %w", asked[0], err)
+			if err := listOffsets(ctx, c, leader, offsetsRequest(asked, timestamp), found[i]); err != nil {
+				return found, fmt.Errorf("list the offsets of %s: %w", asked[0], err)
 			}
+		}
+		return found, nil
+	}
+	listed, leaders := answers{{}, {}, {}}, slices.Sorted(maps.Keys(led))
+	window := limit.Window[kafka.BrokerID]{Items: len(leaders)}
+	for found, err := range limit.Ordered(ctx, window, limit.Each(leaders), ask) {
+		if err != nil {
+			return nil, err
+		}
+		for i := range listed {
+			maps.Copy(listed[i], found[i])
 		}
 	}
 	borders := map[kafka.TopicPartition]*records.PartitionBorders{}

@@ -70,6 +70,10 @@ func (l *ListedBorders) partial(err error) error {
 	return nil
 }
 
+// timeLookUpMillis is how long a broker may search its partitions for a time, which may need the object store. It is
+// default.api.timeout.ms of Kafka's Java client.
+const timeLookUpMillis = 60_000
+
 // ListBorders asks the brokers for what a range is resolved with. To a reader of committed records a partition ends at
 // its last stable offset.
 func ListBorders(ctx context.Context, client *kgo.Client, offsets OffsetRange, isolation kgo.IsolationLevel,
@@ -98,6 +102,7 @@ func ListBorders(ctx context.Context, client *kgo.Client, offsets OffsetRange, i
 		if side.Kind != AtTimestamp {
 			continue
 		}
+		admin.SetTimeoutMillis(timeLookUpMillis)
 		*side.listed, err = admin.ListOffsetsAfterMilli(ctx, max(side.Value, 0), topics...)
 		if err = borders.partial(err); err != nil {
 			return borders, fmt.Errorf("list offsets by timestamp: %w", err)
