@@ -47,6 +47,8 @@ type partition struct {
 	id    kafka.TopicIDPartition
 	next  replica.NextFetch
 	err   error // of its log
+	// restart, if set, is what the log does when its offset has moved to tiered storage.
+	restart func()
 }
 
 func (p *partition) ID() kafka.TopicIDPartition { return p.id }
@@ -62,6 +64,10 @@ func (p *partition) NextFetch() (replica.NextFetch, error) {
 }
 
 func (p *partition) TakeFetched(epoch kafka.LeaderEpoch, answer replica.Fetched) error {
+	if p.restart != nil && errors.Is(answer.Err, kafka.OffsetMovedToTieredStorage) {
+		p.restart()
+		return nil
+	}
 	p.world.mu.Lock()
 	defer p.world.mu.Unlock()
 	switch {

@@ -78,6 +78,12 @@ func (s *session) drop(f *followed) {
 	}
 }
 
+// repeat has the next request name a partition although nothing has changed, so that the leader responds to it again.
+func (s *session) repeat(f *followed) {
+	f.sent = replica.NextFetch{}
+	s.note(f)
+}
+
 func (s *session) note(f *followed) {
 	if !f.changed {
 		f.changed = true

@@ -231,6 +231,7 @@ const version = 17
 // before they say so.
 func (w *worker) handOut(response *kmsg.FetchResponse) {
 	served, charged := w.session.served[:0], false
+	var truncations []truncation
 	for i := range response.Topics {
 		topic := &response.Topics[i]
 		for j := range topic.Partitions {
@@ -238,6 +239,10 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 			f := w.session.find(kafka.TopicIDPartition{ID: topic.TopicID, Partition: one.Partition})
 			if f == nil {
 				continue // it has left meanwhile
+			}
+			if truncates(one) {
+				truncations = append(truncations, truncation{followed: f, response: one})
+				continue
 			}
 			w.counts.bytes.Add(int64(len(one.RecordBatches)))
 			if err := f.partition.TakeFetched(f.sent.Epoch, fetched(one)); err != nil {
@@ -249,6 +254,7 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 			served = append(served, f)
 		}
 	}
+	served = append(served, w.truncate(truncations)...)
 	w.settleRetries()
 	for _, f := range served {
 		w.look(f)

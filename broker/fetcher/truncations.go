@@ -1,0 +1,54 @@
+package fetcher
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// truncationsAtOnce is how many logs a worker truncates between two requests. Each waits for several syncs of the disk,
+// and after the loss of a disk every tiered log is restarted at its remote end.
+const truncationsAtOnce = 32
+
+// truncation is a response that may make a follower truncate its log.
+type truncation struct {
+	*followed
+	response *kmsg.FetchResponseTopicPartition
+	err      error
+}
+
+func truncates(response *kmsg.FetchResponseTopicPartition) bool {
+	code := kafka.Errno(response.ErrorCode)
+	return code == kafka.OffsetOutOfRange || code == kafka.OffsetMovedToTieredStorage ||
+		response.DivergingEpoch.EndOffset >= 0
+}
+
+// truncate applies the first truncations in parallel, and returns the partitions that can continue. The other
+// truncations are fetched again, so that the partitions that replicate get a request in between.
+func (w *worker) truncate(all []truncation) (served []*followed) {
+	if len(all) == 0 {
+		return nil
+	}
+	now := all[:min(len(all), truncationsAtOnce)]
+	var running sync.WaitGroup
+	for i := range now {
+		t := &now[i]
+		running.Go(func() { t.err = t.partition.TakeFetched(t.sent.Epoch, fetched(t.response)) })
+	}
+	running.Wait()
+	for _, t := range now {
+		if t.err != nil {
+			w.rest(t.followed, t.err, t.response.ErrorCode != 0)
+			continue
+		}
+		t.rested = 0
+		served = append(served, t.followed)
+	}
+	for _, t := range all[len(now):] {
+		w.session.repeat(t.followed)
+		delete(w.retried, t.followed) // an earlier failure is not over yet
+	}
+	return served
+}
