@@ -75,7 +75,8 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 }
 
 const (
-	recallsAtOnce = 16
+	// recallsAtOnce is as many requests as a store gets. The Recall bounds their memory.
+	recallsAtOnce = 64
 	// Where the bucket cannot be read it is asked again after a while, which doubles each time.
 	firstRecallWait = time.Second
 	lastRecallWait  = time.Minute

@@ -4,16 +4,26 @@ import (
 	"context"
 	"fmt"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
+
+// recallBytes bounds the tails that one Recall reads at a time. A larger tail is read alone.
+const recallBytes = 32 << 20
+
+type recallFlow struct{}
 
 // Recall makes what a broker that has lost a log, but not the metadata, asks of the bucket: what the log has to know of
 // the records before the offset at which it begins anew. The newest segment, which ends there, has it.
 func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall {
+	memory := semaphore.NewWeighted(recallBytes)
 	return func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*storage.RestoredLog, error) {
+		ctx = objectstore.WithFlow(ctx, recallFlow{})
 		tree, err := manifests.GetEvenIfDeleted(ctx, id)
 		if err != nil {
 			return nil, err
@@ -25,6 +35,11 @@ func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall
 		if !found || entry.EndOffset != endOffset {
 			return nil, fmt.Errorf("the manifest has no segment that ends at offset %d", endOffset)
 		}
+		bytes := min(int64(entry.TailBytes), recallBytes)
+		if err := memory.Acquire(ctx, bytes); err != nil {
+			return nil, err
+		}
+		defer memory.Release(bytes)
 		tail, err := segment.ReadTail(ctx, bucket, tree.Key(entry).String(), entry.ObjectBytes, entry.TailBytes)
 		if err != nil {
 			return nil, markDamage(err)
