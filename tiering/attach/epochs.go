@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -15,7 +16,9 @@ import (
 
 const (
 	// workers is how many requests a pass sends at a time.
-	workers = 32
+	workers = objectstore.MaxRequests
+	// maxTailBytes bounds the tails that a pass reads at a time for their leader epochs. A larger one is read alone.
+	maxTailBytes = 32 << 20
 	// maxTails bounds the segment tails for which a pass delays its manifests. One that adds partitions reads only
 	// workers of them. Later passes read the rest.
 	maxTails = 1024
@@ -39,6 +42,7 @@ func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 		left = workers
 	}
 	trees := manifest.New(manifest.Options{Source: p.read, Bucket: p.bucket, ClusterID: p.read.Root.ClusterID})
+	memory := semaphore.NewWeighted(maxTailBytes)
 	var group errgroup.Group
 	group.SetLimit(workers)
 	for i := range all {
@@ -49,7 +53,7 @@ func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 			break
 		}
 		group.Go(func() error {
-			err := p.readEpochsOf(ctx, trees, &all[i])
+			err := p.readEpochsOf(ctx, trees, memory, &all[i])
 			if segment.IsCorrupt(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived) {
 				return nil // another attempt would fail too, and reads of the object report it
 			}
@@ -60,7 +64,9 @@ func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 	p.unfinished = p.unfinished || p.tailErr != nil || left < 0
 }
 
-func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, m *command.AttachedManifest) (err error) {
+func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, memory *semaphore.Weighted,
+	m *command.AttachedManifest,
+) (err error) {
 	items := m.Items
 	for newest(items).Level > 0 {
 		if items, err = trees.Open(ctx, m.Partition, items[len(items)-1].(command.Reference)); err != nil {
@@ -70,6 +76,11 @@ func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, m *c
 	entry := items[len(items)-1].(command.SegmentEntry)
 	topic, _ := p.read.Image().HeadingByID(m.Partition.ID)
 	key := segment.KeyOf(topic.OriginID(p.read.Root.ClusterID, entry.Origin()), m.Partition, entry)
+	bytes := min(int64(entry.TailBytes), maxTailBytes)
+	if err := memory.Acquire(ctx, bytes); err != nil {
+		return err
+	}
+	defer memory.Release(bytes)
 	tail, err := segment.ReadTail(ctx, p.bucket, key.String(), entry.ObjectBytes, entry.TailBytes)
 	if err != nil {
 		return err

@@ -86,7 +86,7 @@ func (f *follower) poll(ctx context.Context, why reason) error {
 		f.revision, f.applied = 0, nil
 	}
 	f.rolled = f.rolled && why != requested && f.quiet != quietPolls && a.Checkpoint != ""
-	err := f.update(ctx, a, why == afterMiss || f.polls%claimPolls == 0)
+	err := f.update(objectstore.WithFlow(ctx, f), a, why == afterMiss || f.polls%claimPolls == 0)
 	if ctx.Err() == nil && !errors.Is(err, command.ErrTierMoved) && !errors.Is(err, errNoBroker) {
 		f.note(ctx, err)
 	}

@@ -28,9 +28,12 @@ func (p *pass) rollForward(ctx context.Context) error {
 		return err
 	}
 	all := slices.Concat(edges...)
-	found := make([]*checkpoint.Forward, len(all))
-	err = inParallel(ctx, len(all), func(ctx context.Context, i int) (err error) {
-		found[i], err = checkpoint.RollForward(ctx, p.bucket, all[i])
+	found := make([][]command.SegmentEntry, len(all))
+	err = inParallel(ctx, len(all), func(ctx context.Context, i int) error {
+		forward, err := checkpoint.RollForward(ctx, p.bucket, all[i])
+		if err == nil {
+			found[i] = forward.Entries
+		}
 		return err
 	})
 	// A successor may give other records to the offsets of what the old cluster still uploads.
@@ -38,10 +41,8 @@ func (p *pass) rollForward(ctx context.Context) error {
 		return claimErr
 	}
 	p.forward = map[kafka.TopicIDPartition][]command.SegmentEntry{}
-	for i, forward := range found {
-		if forward != nil {
-			p.forward[all[i].Partition] = forward.Entries
-		}
+	for i, entries := range found {
+		p.forward[all[i].Partition] = entries
 	}
 	return err
 }

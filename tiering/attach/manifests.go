@@ -18,9 +18,12 @@ import (
 
 // changedManifests returns the manifests that differ from the metadata's.
 func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]command.AttachedManifest, error) {
+	keepEnd, err := p.validEnds(ctx, img)
+	if err != nil {
+		return nil, err
+	}
 	var changed, withoutEpochs []command.AttachedManifest
 	for _, topic := range p.wanted {
-		heading, _ := img.HeadingByID(topic.ID)
 		for i := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
 			before, err := p.served(img, tp)
@@ -32,8 +35,7 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 			for _, entry := range p.forward[tp] {
 				forward = append(forward, entry.WithOrigin(len(p.origins(topic))-1))
 			}
-			keepEnd := before.End > topic.Partitions[i].End && (p.repeated || p.hasEnd(ctx, heading, before))
-			switch next := nextManifest(before, &topic.Partitions[i], forward, keepEnd); {
+			switch next := nextManifest(before, &topic.Partitions[i], forward, keepEnd[tp]); {
 			case next.Start != before.Start || next.End != before.End || next.LeaderEpoch != before.LeaderEpoch ||
 				!slices.Equal(next.Items, before.Items):
 				changed = append(changed, next)
@@ -52,6 +54,36 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 		}
 	}
 	return all[:len(changed)+len(slices.DeleteFunc(all[len(changed):], lacksEpochs))], nil
+}
+
+// validEnds returns the partitions that are served beyond the checkpoint with segments that are still valid.
+func (p *pass) validEnds(ctx context.Context, img *image.Image) (map[kafka.TopicIDPartition]bool, error) {
+	var beyond []kafka.TopicIDPartition
+	for _, topic := range p.wanted {
+		for i := range topic.Partitions {
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			if known, found := img.PartitionByID(tp); found && known.Tier != nil && known.Tier.End > topic.Partitions[i].End {
+				beyond = append(beyond, tp)
+			}
+		}
+	}
+	valid := slices.Repeat([]bool{true}, len(beyond))
+	if !p.repeated {
+		err := inParallel(ctx, len(beyond), func(ctx context.Context, i int) error {
+			served, err := p.served(img, beyond[i])
+			heading, _ := img.HeadingByID(beyond[i].ID)
+			valid[i] = err == nil && p.hasEnd(ctx, heading, served)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	ends := make(map[kafka.TopicIDPartition]bool, len(beyond))
+	for i, tp := range beyond {
+		ends[tp] = valid[i]
+	}
+	return ends, nil
 }
 
 // hasEnd reports whether the newest segment of a manifest is still valid although the checkpoint lacks it. It is not
