@@ -1,6 +1,7 @@
 package manifest_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math"
@@ -10,9 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 const roundTrip = 30 * time.Millisecond
@@ -96,6 +99,42 @@ func TestALoadFailsIfTheStoreHangsButNotIfItIsQueued(t *testing.T) {
 		_, _, err = s.tree(m).Find(ctx, 100)
 		if took := time.Since(begun); !errors.Is(err, objectstore.ErrUnavailable) || took != objectstore.StalledAfter {
 			t.Errorf("on a store that hangs: %v after %v", err, took)
+		}
+	})
+}
+
+func TestLostOffsetsAreReadInParallelAndListedInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		var entries []command.SegmentEntry
+		var want []segment.Lost
+		for i := range int64(41) {
+			builder := record.NewBuilder(record.PlainProducer())
+			builder.Append(i, nil, nil)
+			batch := builder.Build()
+			batch.SetBaseOffset(10 * i)
+			want = append(want, segment.Lost{BaseOffset: 10*i + 1, EndOffset: 10*i + 10})
+			tail := segment.Tail{
+				ClusterID: cluster, Partition: tp, Topic: "events", BaseOffset: 10 * i, EndOffset: 10*i + 10,
+				UploadID: uploadOf(i), IndexBaseOffset: 10 * i, Lost: want[i:],
+			}
+			tail.DataBytes = int64(len(batch))
+			object, err := segment.New(t.Context(), bytes.NewReader(batch), tail)
+			if err == nil {
+				err = s.bucket.Put(t.Context(), object.Tail.Key().String(), object, object.Size(), objectstore.PutOptions{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			entries = append(entries, object.Tail.Entry())
+		}
+		s.set(entries)
+		s.seal(manifest.Shape{Head: 2, Leaf: 2, Node: 1000})
+		s.delay = roundTrip
+		begun := time.Now()
+		got, err := s.tree(s.manifests(0)).Lost(t.Context(), 10, math.MaxInt64)
+		if took := time.Since(begun); err != nil || !slices.Equal(got, want[1:]) || took > 4*roundTrip {
+			t.Errorf("%v, %v after %v", got, err, took)
 		}
 	})
 }
