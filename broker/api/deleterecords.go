@@ -112,7 +112,8 @@ func (h *Handlers) planDeletions(request *kmsg.DeleteRecordsRequest, written *ow
 				h.failDeletion(asked.Topic, answer, err)
 				continue
 			}
-			deletions = append(deletions, &recordDeletion{partition: p, offset: one.Offset, repeated: named[p], answer: answer})
+			deletions = append(deletions,
+				&recordDeletion{partition: p, offset: one.Offset, repeated: named[p], answer: answer})
 			named[p] = true
 		}
 		resp.Topics = append(resp.Topics, topic)

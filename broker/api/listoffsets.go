@@ -76,7 +76,8 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 		}
 		topic := kmsg.NewListOffsetsResponseTopic()
 		topic.Topic = asked.Topic
-		topic.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions)) // look-ups point into it
+		// The look-ups point into this slice, so it must not grow.
+		topic.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions))
 		named := map[int32]int{}
 		for j := range asked.Partitions {
 			named[asked.Partitions[j].Partition]++

@@ -62,7 +62,8 @@ func (p *pass) validEnds(ctx context.Context, img *image.Image) (map[kafka.Topic
 	for _, topic := range p.wanted {
 		for i := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			if known, found := img.PartitionByID(tp); found && known.Tier != nil && known.Tier.End > topic.Partitions[i].End {
+			known, found := img.PartitionByID(tp)
+			if found && known.Tier != nil && known.Tier.End > topic.Partitions[i].End {
 				beyond = append(beyond, tp)
 			}
 		}
