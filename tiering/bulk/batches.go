@@ -16,7 +16,7 @@ type Extent struct {
 // Extents yields the objects of a range, in order. It reads manifests only. An error ends it.
 func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, error] {
 	return func(yield func(Extent, error) bool) {
-		for o, err := range r.objectsOf(ctx, wanted) {
+		for o, err := range r.objects(ctx, []Range{wanted}) {
 			if err != nil {
 				yield(Extent{}, judge(place{wanted.Partition, o.wanted.From, o.key}, err))
 				return
@@ -32,36 +32,19 @@ func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, er
 
 // Batches is Read for somebody who decodes in order. A batch is valid until visit returns.
 func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
-	type copied struct {
-		memory  buffer
-		batches []record.Batch
-	}
-	free := make(chan *copied, 2*r.concurrency) // as many values as Read holds
-	return Read(ctx, r, []Range{wanted}, func(chunk *Chunk) (*copied, error) {
-		c := &copied{}
-		select {
-		case c = <-free:
-		default:
+	room := newRoom(r.memoryBytes, 0)
+	for p, err := range r.verified(ctx, []Range{wanted}, room) {
+		if err != nil {
+			return err
 		}
-		rest := c.memory.of(chunk.Split.Size)
-		c.batches = c.batches[:0]
-		for _, batch := range chunk.Batches {
-			size := copy(rest, batch)
-			c.batches, rest = append(c.batches, rest[:size]), rest[size:]
-		}
-		return c, nil
-	}, func(_ Delivered, c *copied) error {
-		for _, batch := range c.batches {
+		for _, batch := range p.chunk.Batches {
 			if err := visit(batch); err != nil {
 				return err
 			}
 		}
-		select {
-		case free <- c:
-		default:
-		}
-		return nil
-	})
+		room.leave(p)
+	}
+	return ctx.Err()
 }
 
 // FirstBatches is Batches without reading ahead, for somebody who is likely to stop early.

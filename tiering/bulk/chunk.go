@@ -15,10 +15,10 @@ type Chunk struct {
 	Batches []record.Batch
 	// Next is the offset with which the log goes on behind the split.
 	Next int64
-	// Decoded may be set by whoever decodes the chunk: the bytes of what he has made of it, which is more than the split
-	// where batches were compressed.
+	// Decoded may be set by the decoder: the memory that its result takes in addition to the chunk.
 	Decoded int64
 
+	data []byte // of the split
 	// head and edge are the checksums of what lies before the split and at its end in a chunk of the object that it has
 	// only a part of: see readSplit.
 	head, edge uint32
@@ -27,9 +27,21 @@ type Chunk struct {
 // Wants tells whether the record with an offset is one of those that the split is read for.
 func (c *Chunk) Wants(offset int64) bool { return offset >= c.Split.From && offset < c.Split.To }
 
+// Joined returns the batches as one slice of the chunk's memory. It moves those that follow an omitted batch.
+func (c *Chunk) Joined() []byte {
+	size := 0
+	for i, batch := range c.Batches {
+		if &batch[0] != &c.data[size] {
+			c.Batches[i] = c.data[size : size+copy(c.data[size:], batch)]
+		}
+		size += len(batch)
+	}
+	return c.data[:size]
+}
+
 // parse finds the batches in the data of a split.
 func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, error) {
-	chunk := &Chunk{Split: split}
+	chunk := &Chunk{Split: split, data: data}
 	var aborted map[int64][]segment.AbortedTransaction
 	if r.readCommitted {
 		aborted = byProducer(tail.Aborted(split.From, split.To))

@@ -79,7 +79,7 @@ func readRaw(b *testing.B, bucket segment.Getter, h *history) {
 	}
 	var next atomic.Int64
 	var group errgroup.Group
-	for range defaultConcurrency {
+	for range objectstore.MaxRequests {
 		group.Go(func() error {
 			var memory buffer
 			for i := next.Add(1) - 1; i < int64(len(splits)); i = next.Add(1) - 1 {

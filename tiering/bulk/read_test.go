@@ -286,8 +286,11 @@ func TestThereAreOnlySoManySplitsAtATime(t *testing.T) {
 				if visited.Add(1) == 3 {
 					time.Sleep(time.Minute)
 					synctest.Wait()
-					if ahead := decoded.Load() - 2; ahead != 2*concurrency {
+					if ahead := decoded.Load() - 2; ahead != concurrency {
 						t.Errorf("%d splits are decoded while one is visited", ahead)
+					}
+					if ahead := bucket.data - 2; ahead > (1+splitsPerRequest)*concurrency {
+						t.Errorf("%d splits are read while one is visited", ahead)
 					}
 				}
 				return nil

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -15,13 +18,13 @@ import (
 type Options struct {
 	Bucket   segment.Getter
 	Snapshot *Snapshot
-	// Concurrency is how many splits are read at a time, be they of one partition or of many. Default 8.
+	// Concurrency limits the requests of a Reader. By default it offers all that the store's scheduler allows.
 	Concurrency int
-	// SplitBytes is how large a split is about, in bytes. Default 8 MiB. One is larger where a batch is, or where the
+	// SplitBytes is how large a split is about, in bytes. Default 2 MiB. One is larger where a batch is, or where the
 	// index of an object has nothing to cut it by.
 	SplitBytes int64
-	// MemoryBytes bounds what Read holds in memory, roughly: splits that are being read and values that wait for their
-	// visit. Default 128 MiB. Where it is short, fewer splits than Concurrency are read at a time.
+	// MemoryBytes bounds what one read holds in memory, roughly: splits and the values that wait for their visit.
+	// Default 128 MiB. It decides how many splits are read at a time, unless they are small.
 	MemoryBytes int64
 	// ReadCommitted leaves out what aborted transactions have written.
 	ReadCommitted bool
@@ -30,11 +33,10 @@ type Options struct {
 }
 
 const (
-	defaultConcurrency = 8
-	// defaultSplitBytes: ranges of that size reach nearly all of a store's throughput.
-	defaultSplitBytes = 8 << 20
-	// defaultMemoryBytes has room for twice as many splits of the default size as are read at a time.
-	defaultMemoryBytes = 2 * defaultConcurrency * defaultSplitBytes
+	// defaultSplitBytes take about as long to transfer as to wait for. Larger splits use the memory less well, and
+	// smaller ones need more requests than the scheduler allows.
+	defaultSplitBytes  = 2 << 20
+	defaultMemoryBytes = objectstore.MaxRequests * defaultSplitBytes
 	// manifestBytes is for sealed parts of manifests. Each is read once, and needed until its last object is planned.
 	manifestBytes = 16 << 20
 	// maxAttempts is how often something is read that does not fit its checksums: what was damaged on the way comes right
@@ -57,17 +59,42 @@ type Reader struct {
 
 // NewReader makes a reader.
 func NewReader(options Options) *Reader {
+	concurrency := max(cmp.Or(options.Concurrency, objectstore.MaxRequests), 1)
+	bucket := limitedGetter{options.Bucket, semaphore.NewWeighted(int64(concurrency))}
 	return &Reader{
-		bucket: options.Bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil),
+		bucket: bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil),
 		manifests: manifest.New(manifest.Options{
-			Source: newSource(options.Snapshot), Bucket: options.Bucket, ClusterID: options.Snapshot.ClusterID,
+			Source: newSource(options.Snapshot), Bucket: bucket, ClusterID: options.Snapshot.ClusterID,
 			CacheBytes: manifestBytes,
 		}),
-		concurrency:   max(cmp.Or(options.Concurrency, defaultConcurrency), 1),
+		concurrency:   concurrency,
 		splitBytes:    max(cmp.Or(options.SplitBytes, defaultSplitBytes), 1),
 		memoryBytes:   cmp.Or(options.MemoryBytes, defaultMemoryBytes),
 		readCommitted: options.ReadCommitted, controlBatches: options.ControlBatches,
 	}
+}
+
+// limitedGetter limits the requests in flight, and admits them in the order of their arrival.
+type limitedGetter struct {
+	bucket   segment.Getter
+	requests *semaphore.Weighted
+}
+
+// Get implements segment.Getter.
+func (g limitedGetter) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	if err := g.requests.Acquire(ctx, 1); err != nil {
+		return 0, err
+	}
+	defer g.requests.Release(1)
+	return g.bucket.Get(ctx, key, offset, dst)
+}
+
+// inFlow makes the reader a flow of its own, unless the caller has one.
+func (r *Reader) inFlow(ctx context.Context) context.Context {
+	if objectstore.FlowOf(ctx) != nil {
+		return ctx
+	}
+	return objectstore.WithFlow(ctx, r)
 }
 
 // ReadSplit reads one split, wherever it was planned.
@@ -85,7 +112,7 @@ type buffer struct{ data []byte }
 
 func (b *buffer) of(size int64) []byte {
 	if int64(cap(b.data)) < size {
-		b.data = make([]byte, size, size+size/8) // the next split may be a batch longer
+		b.data = make([]byte, size, size+size/32) // the next split may be a batch longer
 	}
 	return b.data[:size]
 }
@@ -98,7 +125,7 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	if split.Size == 0 {
 		return &Chunk{Split: split, Next: split.To}, nil
 	}
-	if split.Position == 0 && split.Size == split.Entry.DataBytes && split.tail == nil {
+	if split.whole() {
 		return r.readWhole(ctx, split, into)
 	}
 	tail := split.tail
@@ -112,13 +139,8 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	if split.Position < 0 || split.Size < 0 || end > tail.DataBytes {
 		return nil, fmt.Errorf("range [%d, %d) is outside the %d bytes of data", split.Position, end, tail.DataBytes)
 	}
-	begin, edge := split.Position/tail.ChunkBytes*tail.ChunkBytes, end/tail.ChunkBytes*tail.ChunkBytes
-	verified := min((end+tail.ChunkBytes-1)/tail.ChunkBytes*tail.ChunkBytes, tail.DataBytes)
-	size := verified - begin
-	if split.chained && !tail.IsPacked() {
-		verified, size = edge, end-begin
-	}
-	data := into.of(size)
+	begin, verified, readEnd := split.span(tail)
+	data, edge := into.of(readEnd-begin), end/tail.ChunkBytes*tail.ChunkBytes
 	for attempt := 1; ; attempt++ {
 		var chunk *Chunk
 		err := r.readRange(ctx, split.Key, tail, begin, data, verified-begin)

@@ -1,71 +1,68 @@
 package bulk
 
-import (
-	"context"
-	"sync"
+import "github.com/firnlog/firn/internal/limit"
+
+const (
+	// typicalGrowth is the decoded size of a byte until one is measured: compressed JSON grows about so much.
+	typicalGrowth = 8
+	// firstSplits are read before the first one is visited. Each visit allows one more, so that a read which stops
+	// early downloads little.
+	firstSplits = 8
 )
 
-// room bounds the bytes that a read keeps in memory: splits that are being read, and what has been made of them and
-// waits for its turn. How much is made of a split is known afterwards only, so that what is to come is taken for what
-// came before. Two splits always have room, however large they are: the second one may be needed to deliver the first.
+// room divides the memory of one read between the splits that are being read and those that are being decoded. Earlier
+// splits predict the decoded size. Only the goroutine that called the read uses it.
 type room struct {
-	limit int64
-	freed chan struct{} // has room for one: something has changed for whoever waits
-
-	mu        sync.Mutex // guards the fields below
-	held      int64      // bytes
-	splits    int
-	raw, made int64 // bytes that were read, and bytes that were made of them
+	limit     int64
+	decoders  int
+	visited   int64    // splits
+	raw, made int64    // bytes that were read, and their decoded size
+	free      []buffer // of visited splits
 }
 
-// typicalGrowth is what a byte is taken for until something is known: compressed JSON grows about so much.
-const typicalGrowth = 8
-
-func newRoom(limit int64) *room {
-	return &room{limit: limit, freed: make(chan struct{}, 1), raw: 1, made: typicalGrowth}
+func newRoom(limit int64, decoders int) *room {
+	return &room{limit: max(limit, 1), decoders: decoders, raw: 1, made: typicalGrowth}
 }
 
-// take waits until there is room for a split, and tells how many bytes it was given. One goroutine takes.
-func (r *room) take(ctx context.Context, size int64) (int64, error) {
-	for {
-		r.mu.Lock()
-		expected := max(size, int64(float64(size)*float64(r.made)/float64(r.raw)))
-		if r.splits < 2 || r.held+expected <= r.limit {
-			r.held, r.splits = r.held+expected, r.splits+1
-			r.mu.Unlock()
-			return expected, nil
+// reading returns the window of the splits that are being read. Each is also charged its share of the memory of the
+// decoders, and of the one split between the two windows.
+func (r *room) reading(splits int) limit.Window[*piece] {
+	return limit.Window[*piece]{Items: splits, Bytes: r.limit, Size: func(p *piece) int64 {
+		left := r.limit - min(int64(r.decoders)*r.decodedBytes(p), r.limit/2) - min(p.bytes(), r.limit/4)
+		return max(int64(float64(p.bytes())*float64(r.limit)/float64(left)), r.limit/(firstSplits+r.visited))
+	}}
+}
+
+// decoding returns the window of the splits that are being decoded or wait for their visit.
+func (r *room) decoding() limit.Window[*piece] {
+	return limit.Window[*piece]{Items: r.decoders, Bytes: r.limit / 2, Size: r.decodedBytes}
+}
+
+// decodedBytes predicts the memory of a piece with its decoded value.
+func (r *room) decodedBytes(p *piece) int64 {
+	return p.bytes() + int64(float64(p.split.Size)*float64(r.made)/float64(r.raw))
+}
+
+// admit returns the piece of a split, with the memory of an earlier one if that fits.
+func (r *room) admit(split Split) *piece {
+	p := &piece{split: split}
+	if last := len(r.free) - 1; last >= 0 {
+		if has, needs := int64(cap(r.free[last].data)), split.memoryBytes(); needs <= has && has <= 2*needs {
+			p.memory = r.free[last]
 		}
-		r.mu.Unlock()
-		select {
-		case <-r.freed:
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		}
+		r.free[last] = buffer{}
+		r.free = r.free[:last]
+	}
+	return p
+}
+
+// leave takes back the memory of a piece that was visited.
+func (r *room) leave(p *piece) {
+	r.visited, r.raw, r.made = r.visited+1, r.raw+p.split.Size, r.made+p.chunk.Decoded
+	if len(r.free) < firstSplits {
+		r.free = append(r.free, p.memory)
 	}
 }
 
-// settle says what has become of a split that was given so many bytes, and returns how many it has.
-func (r *room) settle(given, size, made int64) int64 {
-	made = max(made, size)
-	r.mu.Lock()
-	r.held += made - given
-	r.raw, r.made = r.raw+size, r.made+made
-	r.mu.Unlock()
-	r.wake()
-	return made
-}
-
-// leave gives back what a split had.
-func (r *room) leave(given int64) {
-	r.mu.Lock()
-	r.held, r.splits = r.held-given, r.splits-1
-	r.mu.Unlock()
-	r.wake()
-}
-
-func (r *room) wake() {
-	select {
-	case r.freed <- struct{}{}:
-	default: // whoever waits will look anyway
-	}
-}
+// bytes returns the memory of the split itself.
+func (p *piece) bytes() int64 { return max(int64(cap(p.memory.data)), p.split.memoryBytes()) }

@@ -15,16 +15,17 @@ func TestAReadKeepsToItsMemory(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var held, most atomic.Int64
-		reader := NewReader(Options{Bucket: h.bucket, Snapshot: h.snapshot, Concurrency: 4, SplitBytes: mib, MemoryBytes: limit})
+		bucket := &watched{Getter: h.bucket, spoil: func(_ string, _ int64, data []byte) { held.Add(int64(len(data))) }}
+		reader := NewReader(Options{Bucket: bucket, Snapshot: h.snapshot, Concurrency: 4, SplitBytes: mib, MemoryBytes: limit})
 		splits := 0
 		err := Read(t.Context(), reader, h.snapshot.Ranges(), func(chunk *Chunk) (int64, error) {
 			chunk.Decoded = growth * chunk.Split.Size
 			held.Add(chunk.Decoded)
 			return chunk.Decoded, nil
-		}, func(_ Delivered, size int64) error {
+		}, func(d Delivered, size int64) error {
 			synctest.Wait() // until nothing more is read ahead
 			most.Store(max(most.Load(), held.Load()))
-			held.Add(-size)
+			held.Add(-size - d.Split.memoryBytes())
 			splits++
 			return nil
 		})

@@ -109,34 +109,27 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	return snapshot, nil
 }
 
-// partition finds a partition; nil if the snapshot does not have it.
-func (s *Snapshot) partition(number int32) *Partition {
-	for i := range s.Partitions {
-		if s.Partitions[i].Partition == number {
-			return &s.Partitions[i]
-		}
-	}
-	return nil
-}
-
 // source shows a snapshot to whoever reads manifests.
 type source struct {
-	snapshot *Snapshot
-	image    *image.Image
+	snapshot   *Snapshot
+	partitions map[int32]*Partition
+	image      *image.Image
 }
 
 var _ manifest.Source = (*source)(nil)
 
 func newSource(snapshot *Snapshot) *source {
 	topic := &image.Topic{ID: snapshot.TopicID, Name: snapshot.Topic, Origins: snapshot.Origins}
+	partitions := make(map[int32]*Partition, len(snapshot.Partitions))
 	for i := range snapshot.Partitions {
 		p := &snapshot.Partitions[i]
+		partitions[p.Partition] = p
 		for int(p.Partition) >= len(topic.Partitions) {
 			topic.Partitions = append(topic.Partitions, &image.Partition{Leader: kafka.NoBroker})
 		}
 		topic.Partitions[p.Partition].Tier = p.tier()
 	}
-	return &source{snapshot: snapshot, image: image.Empty().WithTopic(topic)}
+	return &source{snapshot: snapshot, partitions: partitions, image: image.Empty().WithTopic(topic)}
 }
 
 func (p *Partition) tier() *image.TierState {
@@ -148,7 +141,7 @@ func (s *source) Image() *image.Image { return s.image }
 
 // Items implements manifest.Source.
 func (s *source) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
-	p := s.snapshot.partition(tp.Partition)
+	p := s.partitions[tp.Partition]
 	if p == nil || tp.ID != s.snapshot.TopicID {
 		return nil, nil, fmt.Errorf("partition %s is not in the snapshot: %w", tp, kafka.UnknownTopicOrPartition)
 	}

@@ -30,27 +30,39 @@ type Split struct {
 	last    bool // nothing of the object behind the split is wanted
 }
 
+// whole reports whether the split is a small object, which is read together with its tail.
+func (s *Split) whole() bool { return s.Position == 0 && s.Size == s.Entry.DataBytes && s.tail == nil }
+
+// span returns the range of the object's data that is read for a split, and the end of the part that is verified.
+func (s *Split) span(tail *segment.Tail) (begin, verified, end int64) {
+	begin, end = s.Position/tail.ChunkBytes*tail.ChunkBytes, s.Position+s.Size
+	if s.chained && !tail.IsPacked() {
+		return begin, end / tail.ChunkBytes * tail.ChunkBytes, end
+	}
+	end = min((end+tail.ChunkBytes-1)/tail.ChunkBytes*tail.ChunkBytes, tail.DataBytes)
+	return begin, end, end
+}
+
+// memoryBytes returns the memory for reading a split that cut has made.
+func (s *Split) memoryBytes() int64 {
+	if s.tail == nil {
+		return s.Entry.UnpackedBytes()
+	}
+	begin, _, end := s.span(s.tail)
+	return end - begin
+}
+
 // object is an object of the snapshot, as far as it is wanted.
 type object struct {
 	wanted Range
 	entry  command.SegmentEntry
 	key    string
+	tail   *segment.Tail // nil unless it was read ahead
+	err    error         // of reading ahead
 }
 
-// objects yields the objects that reach into the ranges, in order. An error is about the range that is returned with
-// it, cut to what has not been yielded, and ends the walk.
-func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
-	return func(yield func(object, error) bool) {
-		for _, wanted := range ranges {
-			for o, err := range r.objectsOf(ctx, wanted) {
-				if !yield(o, err) || err != nil {
-					return
-				}
-			}
-		}
-	}
-}
-
+// objectsOf yields the objects that reach into a range, in order. An error is about the range that is returned with it,
+// cut to what has not been yielded, and ends the walk.
 func (r *Reader) objectsOf(ctx context.Context, wanted Range) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		tree, err := r.manifests.Get(ctx, kafka.TopicIDPartition{ID: r.snapshot.TopicID, Partition: wanted.Partition})
@@ -114,7 +126,8 @@ func gap(tree *manifest.Tree, from, to int64) error {
 func (r *Reader) small(o object) bool { return o.entry.UnpackedBytes() <= r.splitBytes }
 
 // cut cuts an object into splits. The tail of a small one may be missing.
-func (r *Reader) cut(o object, tail *segment.Tail) []Split {
+func (r *Reader) cut(o object) []Split {
+	tail := o.tail
 	whole := Split{
 		Partition: o.wanted.Partition, Entry: o.entry, Key: o.key, Size: o.entry.DataBytes,
 		From: max(o.wanted.From, o.entry.BaseOffset), To: min(o.wanted.To, o.entry.EndOffset), tail: tail, last: true,
@@ -148,18 +161,19 @@ func (r *Reader) cut(o object, tail *segment.Tail) []Split {
 // reads the tails of large objects as it comes to them, and no data. An error ends it.
 func (r *Reader) Splits(ctx context.Context, ranges []Range) iter.Seq2[Split, error] {
 	return func(yield func(Split, error) bool) {
-		for o, err := range r.objects(ctx, ranges) {
-			var tail *segment.Tail
-			if err == nil && !r.small(o) {
-				tail, err = r.readTail(ctx, o.key, o.entry)
-			}
-			if err != nil {
-				yield(Split{}, judge(place{o.wanted.Partition, o.wanted.From, o.key}, err))
-				return
-			}
-			for _, split := range r.cut(o, tail) {
-				if !yield(split, nil) {
+		for _, wanted := range ranges {
+			for o, err := range r.objectsOf(ctx, wanted) {
+				if err == nil && !r.small(o) {
+					o.tail, err = r.readTail(ctx, o.key, o.entry)
+				}
+				if err != nil {
+					yield(Split{}, judge(place{o.wanted.Partition, o.wanted.From, o.key}, err))
 					return
+				}
+				for _, split := range r.cut(o) {
+					if !yield(split, nil) {
+						return
+					}
 				}
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/tiering/bulk"
 )
@@ -169,14 +170,15 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 			return wanted, cli.NoPartition(snapshot.Topic, partition, len(snapshot.Partitions))
 		}
 	}
+	all, err := BucketBorders(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
+	if err != nil {
+		return wanted, err
+	}
 	for i := range snapshot.Partitions {
 		p := &snapshot.Partitions[i]
-		if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Partition) {
+		borders, chosen := all[p.Partition]
+		if !chosen {
 			continue
-		}
-		borders, err := BucketBorders(ctx, source.bucket, snapshot, c.Offsets, p)
-		if err != nil {
-			return wanted, err
 		}
 		resolved := c.Offsets.Resolve(borders)
 		if c.Offsets.From.Kind == records.AtOffset && c.Offsets.From.Value > p.End {
@@ -212,22 +214,39 @@ func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 	}
 }
 
-// BucketBorders are what a partition has in the bucket, and the offsets of the range's times in it.
+// timeLookups is the number of partitions that are searched at a time. Each needs about as much memory as a split.
+const timeLookups = 32
+
+// BucketBorders returns what some partitions, or all if none are named, have in the bucket, and the offsets of the
+// range's times in them.
 func BucketBorders(ctx context.Context, bucket *bulk.Bucket, snapshot *bulk.Snapshot, offsets records.OffsetRange,
-	p *bulk.Partition,
-) (borders records.PartitionBorders, err error) {
-	source := &bucketSource{bucket: bucket, snapshot: snapshot}
-	borders = records.PartitionBorders{LogStart: p.Start, End: p.End}
-	for _, side := range []struct {
-		records.Border
-		offset *int64
-	}{{offsets.From, &borders.FromTime}, {offsets.To, &borders.ToTime}} {
-		if side.Kind != records.AtTimestamp {
-			continue
+	partitions []int32,
+) (map[int32]records.PartitionBorders, error) {
+	chosen := slices.DeleteFunc(slices.Clone(snapshot.Partitions), func(p bulk.Partition) bool {
+		return len(partitions) > 0 && !slices.Contains(partitions, p.Partition)
+	})
+	reader := bulk.NewReader(bulk.Options{Bucket: bucket, Snapshot: snapshot, ControlBatches: true})
+	lookUp := func(ctx context.Context, p bulk.Partition) (borders records.PartitionBorders, err error) {
+		borders = records.PartitionBorders{LogStart: p.Start, End: p.End}
+		if offsets.From.Kind == records.AtTimestamp {
+			borders.FromTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.From.Value, 0))
 		}
-		if *side.offset, err = source.offsetForTimestamp(ctx, p.Partition, side.Value); err != nil {
-			return borders, err
+		if offsets.To.Kind == records.AtTimestamp && err == nil {
+			borders.ToTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.To.Value, 0))
 		}
+		return borders, err
 	}
-	return borders, offsets.FindBefore1970(&borders, source.scan(ctx, p.Partition))
+	source, all := &bucketSource{bucket: bucket, snapshot: snapshot}, map[int32]records.PartitionBorders{}
+	for borders, err := range limit.Ordered(ctx, limit.Window[bulk.Partition]{Items: timeLookups}, limit.Each(chosen),
+		lookUp) {
+		partition := chosen[len(all)].Partition
+		if err == nil {
+			err = offsets.FindBefore1970(&borders, source.scan(ctx, partition))
+		}
+		if err != nil {
+			return nil, err
+		}
+		all[partition] = borders
+	}
+	return all, nil
 }

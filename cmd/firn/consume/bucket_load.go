@@ -18,10 +18,6 @@ import (
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
-// bucketSplitBytes is what one request reads. A split in memory may have ten times its size once it is unpacked into
-// records, and there are some in flight: at 30 ms a request eight of them bring 500 MB/s.
-const bucketSplitBytes = 2 << 20
-
 // bucketLoad is a reading from the bucket under way.
 type bucketLoad struct {
 	source  *bucketSource
@@ -83,7 +79,7 @@ func (l *bucketLoad) left() []bulk.Range {
 // read reads what is left from the present snapshot.
 func (l *bucketLoad) read(ctx context.Context) error {
 	reader := bulk.NewReader(bulk.Options{Bucket: l.source.bucket, Snapshot: l.source.snapshot,
-		SplitBytes: bucketSplitBytes, ReadCommitted: l.reading.Isolation == cli.ReadCommitted, ControlBatches: true})
+		ReadCommitted: l.reading.Isolation == cli.ReadCommitted, ControlBatches: true})
 	return bulk.Read(ctx, reader, l.left(), chunkDecoder(l.source.snapshot), l.print)
 }
 
@@ -102,25 +98,20 @@ func chunkDecoder(snapshot *bulk.Snapshot) func(*bulk.Chunk) (*kgo.FetchPartitio
 // recordOverhead is what a record takes in memory besides its content.
 const recordOverhead = 200
 
-// decodeChunk makes of batches what a fetch would have brought.
+// decodeChunk makes of batches what a fetch would have brought. Uncompressed records alias the chunk.
 func decodeChunk(chunk *bulk.Chunk, topic string, p bulk.Partition, decompressor kgo.Decompressor) (
 	*kgo.FetchPartition, error,
 ) {
-	size := 0
-	for _, batch := range chunk.Batches {
-		size += len(batch)
-	}
 	answer := kmsg.NewFetchResponseTopicPartition()
 	answer.Partition, answer.LogStartOffset, answer.HighWatermark, answer.LastStableOffset = p.Partition, p.Start, p.End,
 		p.End
-	answer.RecordBatches = make([]byte, 0, size) // records may alias it, and must not alias the chunk
-	for _, batch := range chunk.Batches {
-		answer.RecordBatches = append(answer.RecordBatches, batch...)
-	}
+	answer.RecordBatches = chunk.Joined()
 	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: chunk.Split.From, Topic: topic,
 		Partition: p.Partition, KeepControlRecords: true, DisableCRCValidation: true}, &answer, decompressor, nil)
 	for _, r := range fetched.Records {
-		chunk.Decoded += recordOverhead + records.Size(r)
+		if chunk.Decoded += recordOverhead; r.Attrs.CompressionType() != 0 {
+			chunk.Decoded += records.Size(r)
+		}
 	}
 	return &fetched, fetched.Err
 }

@@ -184,14 +184,8 @@ func (s *bucketSource) scan(ctx context.Context, partition int32) records.Scan {
 		if from >= to {
 			return nil
 		}
-		reader := bulk.NewReader(bulk.Options{Bucket: s.bucket, Snapshot: s.snapshot, SplitBytes: bucketSplitBytes})
+		reader := bulk.NewReader(bulk.Options{Bucket: s.bucket, Snapshot: s.snapshot})
 		return bulk.Read(ctx, reader, []bulk.Range{{Partition: partition, From: from, To: to}}, chunkDecoder(s.snapshot),
 			func(_ bulk.Delivered, fetched *kgo.FetchPartition) error { return visit(fetched.Records) })
 	}
-}
-
-// offsetForTimestamp is what ListOffsets would answer.
-func (s *bucketSource) offsetForTimestamp(ctx context.Context, partition int32, timestamp int64) (int64, error) {
-	everything := bulk.NewReader(bulk.Options{Bucket: s.bucket, Snapshot: s.snapshot, ControlBatches: true})
-	return everything.OffsetForTimestamp(ctx, partition, max(timestamp, 0))
 }

@@ -90,9 +90,7 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	}
 	borders := map[int32]records.PartitionBorders{}
 	if s.client == nil {
-		err = s.eachBorders(borders, func(partition int32) (records.PartitionBorders, error) {
-			return consume.BucketBorders(s.ctx, s.bucket, s.snapshot, s.flags.offsets, &s.snapshot.Partitions[partition])
-		})
+		borders, err = consume.BucketBorders(s.ctx, s.bucket, s.snapshot, s.flags.offsets, s.flags.partitions)
 	} else {
 		err = s.client.PastFailOver(func() error {
 			listed, err := records.ListBorders(s.ctx, s.client.Client, s.flags.offsets, kgo.ReadCommitted(), []string{s.topic})

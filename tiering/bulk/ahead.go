@@ -1,0 +1,91 @@
+package bulk
+
+import (
+	"context"
+	"iter"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+// withTails yields the objects of some ranges in order, with the tails of the large ones. It reads the tails for twice
+// as much data as the memory holds, and always that of the next object. An error comes with its object.
+func (r *Reader) withTails(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
+	window := limit.Window[object]{Items: r.concurrency, Bytes: 2 * r.memoryBytes, Size: func(o object) int64 {
+		return min(o.entry.DataBytes, r.memoryBytes)
+	}}
+	objects := func(yield func(object, error) bool) {
+		for o, err := range r.objects(ctx, ranges) {
+			if o.err = err; !yield(o, nil) {
+				return
+			}
+		}
+	}
+	return limit.Ordered(ctx, window, objects, func(ctx context.Context, o object) (object, error) {
+		if o.err == nil && !r.small(o) {
+			o.tail, o.err = r.readTail(ctx, o.key, o.entry)
+		}
+		return o, o.err
+	})
+}
+
+// objects is objectsOf for several ranges. It reads the leaves of their manifests in parallel.
+func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
+	list := func(ctx context.Context, part Range) (objects []object, _ error) {
+		for o, err := range r.objectsOf(ctx, part) {
+			o.err = err
+			objects = append(objects, o)
+		}
+		return objects, nil
+	}
+	return func(yield func(object, error) bool) {
+		for objects := range limit.Ordered(ctx, limit.Window[Range]{Items: r.concurrency}, r.parts(ctx, ranges), list) {
+			for _, o := range objects {
+				if !yield(o, o.err) || o.err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// parts cuts ranges so that each part needs at most one leaf of a manifest. It does not cut where a manifest cannot be
+// read: listing that part reports the error.
+func (r *Reader) parts(ctx context.Context, ranges []Range) iter.Seq2[Range, error] {
+	return func(yield func(Range, error) bool) {
+		for _, rest := range ranges {
+			tree, err := r.manifests.Get(ctx, kafka.TopicIDPartition{ID: r.snapshot.TopicID, Partition: rest.Partition})
+			if err == nil {
+				if rest.From = max(rest.From, tree.Start); !cutAtLeaves(ctx, tree, tree.Items(), &rest, yield) {
+					return
+				}
+			}
+			if !yield(rest, nil) {
+				return
+			}
+		}
+	}
+}
+
+func cutAtLeaves(ctx context.Context, tree *manifest.Tree, items []command.Item, rest *Range,
+	yield func(Range, error) bool,
+) bool {
+	for _, item := range items {
+		reference, sealed := item.(command.Reference)
+		switch {
+		case !sealed || reference.EndOffset <= rest.From || reference.BaseOffset >= rest.To:
+		case reference.Level > 1:
+			if inner, err := tree.Open(ctx, reference); err == nil && !cutAtLeaves(ctx, tree, inner, rest, yield) {
+				return false
+			}
+		case reference.EndOffset < rest.To:
+			if !yield(Range{rest.Partition, rest.From, reference.EndOffset}, nil) {
+				return false
+			}
+			rest.From = reference.EndOffset
+		}
+	}
+	return true
+}

@@ -1,0 +1,117 @@
+package bulk
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const roundTrip = 30 * time.Millisecond
+
+// delayed reads ranges from a store whose requests take a round trip, unless a rule says otherwise.
+func (h *history) delayed(t *testing.T, ranges []Range, rules ...objectstore.Rule) (roundTrips, requests int) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		bucket := objectstore.NewFaulty(h.bucket, func(objectstore.Call, objectstore.Fault) { calls.Add(1) },
+			append(rules, objectstore.Rule{When: objectstore.Always(), Then: objectstore.Delay(roundTrip)})...)
+		began := time.Now()
+		got, err := collect(t.Context(), NewReader(Options{Bucket: bucket, Snapshot: h.snapshot}), ranges)
+		if must(t, err); !slices.Equal(got.records, h.want(ranges, Options{})) {
+			t.Error("the records differ")
+		}
+		roundTrips, requests = int(time.Since(began)/roundTrip), int(calls.Load())
+	})
+	return roundTrips, requests
+}
+
+func smallObjects(t *testing.T, partitions, each int) *history {
+	h := newHistory(t, 1, partitions)
+	for i := range partitions * each {
+		h.addRandom(int32(i/each), 1, 100)
+	}
+	return h
+}
+
+func TestSmallObjectsTakeOneRequestEachAndFillTheScheduler(t *testing.T) {
+	h := smallObjects(t, 500, 5)
+	if roundTrips, requests := h.delayed(t, h.snapshot.Ranges()); requests != 2500 || roundTrips > 50 {
+		t.Errorf("%d requests in %d round trips", requests, roundTrips)
+	}
+}
+
+func TestAReadContinuesPastASlowRequest(t *testing.T) {
+	h := smallObjects(t, 1, 1000)
+	usual, _ := h.delayed(t, h.snapshot.Ranges())
+	slow, _ := h.delayed(t, h.snapshot.Ranges(), objectstore.Rule{
+		When: objectstore.KeyContains(h.key(500)), Then: objectstore.Delay(10*roundTrip + time.Millisecond),
+	})
+	if slow > usual+8 { // it is nine more if nothing else is read meanwhile
+		t.Errorf("%d round trips instead of %d", slow, usual)
+	}
+}
+
+func TestTheLeavesOfManifestsAreReadInParallel(t *testing.T) {
+	h := smallObjects(t, 2, 200)
+	for partition := range int32(2) {
+		p := &h.snapshot.Partitions[partition]
+		entries := p.Items
+		p.Items = nil
+		for pair := range slices.Chunk(entries, 2) {
+			leaves := p.Items
+			p.Items = pair
+			h.seal(partition, 2)
+			p.Items = append(leaves, p.Items...)
+		}
+		h.seal(partition, 50)
+	}
+	if roundTrips, requests := h.delayed(t, h.snapshot.Ranges()); requests != 400+200+2 || roundTrips > 25 {
+		t.Errorf("%d requests in %d round trips", requests, roundTrips)
+	}
+}
+
+func TestLargeObjectsAreReadAsFarAheadAsMemoryAllows(t *testing.T) {
+	h := newHistory(t, 1, 1)
+	h.addRandom(0, 15*mib, 60*kib)
+	ranges := slices.Repeat(h.snapshot.Ranges(), 32)
+	synctest.Test(t, func(t *testing.T) {
+		bucket := &watched{Getter: h.bucket, delay: func() time.Duration { return roundTrip }}
+		reader, began := NewReader(Options{Bucket: bucket, Snapshot: h.snapshot}), time.Now()
+		nothing := func(*Chunk) (int, error) { return 0, nil }
+		must(t, Read(t.Context(), reader, ranges, nothing, func(Delivered, int) error { return nil }))
+		if roundTrips := time.Since(began) / roundTrip; roundTrips > 12 || bucket.data != 256 || bucket.most > 60 {
+			t.Errorf("%d splits in %d round trips, %d at a time", bucket.data, roundTrips, bucket.most)
+		}
+		bucket.bytes = 0
+		enough := errors.New("enough")
+		err := Read(t.Context(), reader, ranges, nothing, func(Delivered, int) error { return enough })
+		if err != enough || bucket.bytes > 32*mib {
+			t.Errorf("%d MiB were requested for the first split: %v", bucket.bytes/mib, err)
+		}
+	})
+}
+
+func TestAValueMayAliasItsChunkUntilItsVisit(t *testing.T) {
+	h := smallObjects(t, 1, 300)
+	h.addRandom(0, 4*mib, 20*kib)
+	reader := NewReader(Options{Bucket: h.bucket, Snapshot: h.snapshot, SplitBytes: mib, Concurrency: 2, ReadCommitted: true})
+	var want, got []byte
+	must(t, reader.FirstBatches(t.Context(), h.snapshot.Ranges()[0], func(batch record.Batch) error {
+		want = append(want, batch...)
+		return nil
+	}))
+	must(t, Read(t.Context(), reader, h.snapshot.Ranges(), func(chunk *Chunk) ([]byte, error) { return chunk.Joined(), nil },
+		func(_ Delivered, batches []byte) error {
+			got = append(got, batches...)
+			return nil
+		}))
+	if !bytes.Equal(got, want) {
+		t.Errorf("%d bytes differ from the %d of the batches", len(got), len(want))
+	}
+}
