@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/firnlog/firn/table/export"
 )
@@ -19,6 +20,7 @@ type rowPlace struct {
 // erase removes some rows, the older snapshots and the orphans while the rival exports. The topic keeps the records, so
 // a rollback during the erasure can export them again. An upsert table loses only its history.
 func (l *lake) erase(ctx context.Context, a *actor, e *export.Export, request export.Request) {
+	var mu sync.Mutex // guards selected during the erasure
 	var selected []rowPlace
 	rollbacks, remainder := l.rollbacks.Load(), a.random.Int64N(20)
 	rows, err := e.Erase(ctx, request, export.Erasure{
@@ -27,6 +29,8 @@ func (l *lake) erase(ctx context.Context, a *actor, e *export.Export, request ex
 			if l.layout.Upserts() || offset%20 != remainder {
 				return false
 			}
+			mu.Lock()
+			defer mu.Unlock()
 			selected = append(selected, rowPlace{partition, offset})
 			return true
 		},

@@ -12,9 +12,6 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// lookups is how many small requests are under way at a time: they wait for the network, not for a processor.
-const lookups = 8
-
 // receipt says that all files of a range are written.
 type receipt struct {
 	Totals
@@ -86,8 +83,8 @@ func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits
 // gather adds up the receipts. A range without one is a gap.
 func (l Ledger) gather(ctx context.Context, plan *Plan) (totals receipt, unfinished []int, err error) {
 	receipts := make([][]*receipt, len(plan.Splits))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(lookups)
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, plan))
+	group.SetLimit(objectstore.MaxRequests)
 	for n, split := range plan.Splits {
 		receipts[n] = make([]*receipt, len(split.Ranges))
 		for i, r := range split.Ranges {

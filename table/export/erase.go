@@ -25,7 +25,8 @@ type Erasure struct {
 	OrderedMs int64
 	// Epochs are the leader epochs at OrderedMs, by partition.
 	Epochs map[int32]int32
-	// Selects reports whether a record is meant. The key is as the topic has it, or as TableKeys returns it.
+	// Selects reports whether a record is meant. The key is as the topic has it, or as TableKeys returns it. It
+	// is called concurrently.
 	Selects func(partition int32, offset int64, key []byte) bool
 }
 
@@ -128,9 +129,8 @@ func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg
 	}
 	rest, err := rewrite.Rewriter{
 		FS: x.FS, Scratch: x.Scratch, Compression: x.last.Layout.Compression, Prefix: table.NamePrefix() + "erased-",
-	}.Without(ctx, table, []iceberg.DataFile{file}, func(*iceberg.DataFile) (*rewrite.Positions, error) {
-		return omitted, nil
-	})
+	}.Without(ctx, table, []iceberg.DataFile{file},
+		func(context.Context, *iceberg.DataFile) (*rewrite.Positions, error) { return omitted, nil })
 	return erased.Len(), rest, err
 }
 

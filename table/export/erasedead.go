@@ -2,53 +2,76 @@ package export
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/spill"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// deadBufferBytes of dead letters are read with one request.
-const deadBufferBytes = 512 << 10
+const (
+	// deadBufferBytes of dead letters are read with one request.
+	deadBufferBytes = 512 << 10
+	// deadFiles are read at a time.
+	deadFiles = 32
+)
+
+// eachDeadFile calls visit concurrently for the files under a prefix.
+func (x *erasing) eachDeadFile(ctx context.Context, prefix string,
+	visit func(context.Context, objectstore.ObjectInfo) error,
+) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(deadFiles)
+	err := x.Work().Bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
+		group.Go(func() error { return visit(ctx, info) })
+		return ctx.Err()
+	})
+	return cmp.Or(group.Wait(), err)
+}
 
 // countDeadLetters counts the erased records in the files under a prefix.
-func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (count int64, err error) {
-	bucket, in, out := x.Work().Bucket, bufio.NewReaderSize(nil, deadBufferBytes), bufio.NewWriter(io.Discard)
-	err = bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
-		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
-		erased, err := x.copyDeadLetters(in, out)
-		if err != nil {
-			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
-		}
-		count += erased
-		return nil
+func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (int64, error) {
+	var count atomic.Int64
+	err := x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
+		erased, err := x.copyDeadFile(ctx, info, io.Discard)
+		count.Add(erased)
+		return err
 	})
-	return count, err
+	return count.Load(), err
 }
 
 // filterDeadLetters overwrites or deletes the files under a prefix that have erased records.
 func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
-	bucket, kept := x.Work().Bucket, spill.File{FS: x.FS, Dir: x.Scratch}
-	defer kept.Close()
-	in, out := bufio.NewReaderSize(nil, deadBufferBytes), bufio.NewWriter(&kept)
-	return bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
-		kept.Reset()
-		in.Reset(io.NewSectionReader(objectReader{ctx, bucket, info.Key}, 0, info.Size))
-		switch _, err := x.copyDeadLetters(in, out); {
-		case err != nil:
-			return fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
-		case kept.Size() == info.Size:
-			return nil
+	return x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
+		bucket, kept := x.Work().Bucket, spill.File{FS: x.FS, Dir: x.Scratch}
+		defer kept.Close()
+		switch _, err := x.copyDeadFile(ctx, info, &kept); {
+		case err != nil || kept.Size() == info.Size:
+			return err
 		case kept.Size() == 0:
 			return bucket.Delete(ctx, info.Key)
 		}
 		return bucket.Put(ctx, info.Key, &kept, kept.Size(), objectstore.PutOptions{})
 	})
+}
+
+// copyDeadFile copies the dead letters of a file that are not erased, and counts the others.
+func (x *erasing) copyDeadFile(ctx context.Context, info objectstore.ObjectInfo, out io.Writer) (int64, error) {
+	in := io.NewSectionReader(objectReader{ctx, x.Work().Bucket, info.Key}, 0, info.Size)
+	buffered := bufio.NewReaderSize(in, int(min(info.Size, deadBufferBytes)))
+	erased, err := x.copyDeadLetters(buffered, bufio.NewWriter(out))
+	if err != nil {
+		return 0, fmt.Errorf("read %s: %w", x.Table.loaded.Storage.Path(info.Key), err)
+	}
+	return erased, nil
 }
 
 func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased int64, _ error) {

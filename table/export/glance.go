@@ -20,6 +20,8 @@ const (
 	samplePartitions = 64
 	// placesInRange are its start, its middle and its end.
 	placesInRange = 3
+	// glancesAtATime need up to 2 MiB each, and together less than one job.
+	glancesAtATime = 32
 )
 
 // glance is the first records of a range, and how large they are in the log.
@@ -49,7 +51,7 @@ func glanceAt(ctx context.Context, source Source, ranges []Range) ([]glance, err
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(lookups)
+	group.SetLimit(glancesAtATime)
 	for i := range glances {
 		group.Go(func() error { return glances[i].read(ctx, source, int(most), sampleBytes/len(glances)) })
 	}

@@ -22,7 +22,7 @@ const (
 func withoutHoles(ctx context.Context, source Source, ranges []Range) ([][]Range, error) {
 	parts := make([][]Range, len(ranges))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(lookups)
+	group.SetLimit(glancesAtATime)
 	for i, r := range ranges {
 		if parts[i] = []Range{r}; r.To-r.From < searchedOffsets {
 			continue

@@ -3,7 +3,6 @@ package export
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
@@ -17,7 +16,6 @@ import (
 	"github.com/firnlog/firn/table/spill"
 	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Rows go to the writer in lots that stay in the processor's cache.
@@ -41,10 +39,9 @@ type job struct {
 	later      laterDays
 	decoder    upsert.Decoder              // nil if values are used as they are
 	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
-	intact     map[int32]int64             // up to which the logs are those of a plan for plain files
 
 	at   Range
-	made receipt
+	made output
 	open bool // a file is begun
 	day  day  // of that file
 
@@ -75,38 +72,31 @@ func (j *job) close() {
 	j.later.spool.Close()
 }
 
-// finish writes the files of a range and then its receipt, unless it has one.
-func (j *job) finish(ctx context.Context, r Range) (Totals, error) {
-	before, err := j.Work().receipt(ctx, j.plan, r)
-	if err != nil {
-		return Totals{}, err
-	}
-	if before != nil {
-		j.Progress.Planned.Add(-r.Bytes)
-		return before.Totals, nil
-	}
-	j.at, j.made = r, receipt{Sizes: map[string]int64{}}
-	if err := j.readIntact(ctx); err != nil {
-		return Totals{}, err
+// write makes the files of a range. The small ones may not be published yet.
+func (j *job) write(ctx context.Context, r Range, read rangeReader) (output, error) {
+	if err := j.read(r, read); err != nil {
+		return output{}, err
 	}
 	if err := j.endFile(ctx); err != nil {
-		return Totals{}, err
+		return output{}, err
 	}
 	if err := j.later.drain(&j.record, j.add, func() error { return j.endFile(ctx) }); err != nil {
-		return Totals{}, err
+		return output{}, err
 	}
 	j.made.Misfits = j.rows.TakeMisfits()
 	if j.made.Dead > 0 {
-		if err := j.publish(ctx, j.plan.deadKey(r), &j.dead); err != nil {
-			return Totals{}, err
+		if err := j.publishLater(ctx, j.plan.deadKey(r), &j.dead); err != nil {
+			return output{}, err
 		}
 	}
-	return j.made.Totals, j.Work().write(ctx, receiptKey(j.plan, r), j.made)
+	return j.made, nil
 }
 
-func (j *job) read(ctx context.Context, r Range) (err error) {
-	left := j.at.Bytes
-	j.made.Gaps, err = readPastGaps(ctx, j.Source, Reading{Range: r}, func(batch record.Batch, wanted Range) error {
+// read starts a range, and adds its records.
+func (j *job) read(r Range, read rangeReader) (err error) {
+	j.at, j.made = r, output{receipt: receipt{Sizes: map[string]int64{}}}
+	left := r.Bytes
+	j.made.Gaps, err = read(func(batch record.Batch, wanted Range) error {
 		step := min(left, int64(len(batch)))
 		left -= step
 		j.Progress.Done.Add(step)
@@ -208,10 +198,10 @@ func (j *job) endFile(ctx context.Context) error {
 	if j.plan.Table != nil {
 		key = j.listFile()
 	}
-	if err := j.publish(ctx, key, &j.file); err != nil {
+	if err := j.publishLater(ctx, key, &j.file); err != nil {
 		return err
 	}
-	j.made.Files, j.made.Bytes = j.made.Files+1, j.made.Bytes+j.made.Sizes[key]
+	j.made.Files++
 	j.Progress.Files.Add(1)
 	return nil
 }
@@ -227,16 +217,4 @@ func (j *job) listFile() (key string) {
 	}
 	j.made.DataFiles = append(j.made.DataFiles, file)
 	return key
-}
-
-// publish puts a scratch file in its place and empties it. A file that an earlier attempt has put there stays: somebody
-// may have read it, and it may have records that the log has lost since.
-func (j *job) publish(ctx context.Context, key string, from *spill.File) error {
-	info, err := j.Work().Bucket.Stat(ctx, key)
-	if errors.Is(err, objectstore.ErrNotFound) {
-		info.Size, err = from.Size(), j.Work().Bucket.Put(ctx, key, from, from.Size(), objectstore.PutOptions{})
-	}
-	j.made.Sizes[key] = info.Size
-	from.Reset()
-	return err
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -229,28 +230,28 @@ func (e *Export) verify(ctx context.Context, plan *Plan, failure error) error {
 	return err
 }
 
-// readIntact reads the job's range as far as the log is still that of the plan. The rest is a gap, and the next plan
-// has the records that replace it.
-func (j *job) readIntact(ctx context.Context) error {
-	r, history := j.at, j.plan.Epochs[j.plan.TopicID][j.at.Partition]
-	if j.plan.Table != nil || len(history) == 0 {
-		return j.read(ctx, r)
+// readIntact reads a range as far as the log is still that of the plan. The rest is a gap, and the next plan has the
+// records that replace it.
+func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Batch, Range) error) ([]Range, error) {
+	r, history := at, w.plan.Epochs[w.plan.TopicID][at.Partition]
+	if w.plan.Table != nil || len(history) == 0 {
+		return readPastGaps(ctx, w.Source, Reading{Range: r}, visit)
 	}
-	if end, known := j.intact[r.Partition]; known {
+	if end, known := w.intact[r.Partition]; known {
 		r.To = min(max(end, r.From), r.To)
 	}
-	failure := j.read(ctx, r)
-	if r.To < j.at.To {
-		j.made.Gaps = append(j.made.Gaps, Range{Partition: r.Partition, From: r.To, To: j.at.To})
+	gaps, failure := readPastGaps(ctx, w.Source, Reading{Range: r}, visit)
+	if r.To < at.To {
+		gaps = append(gaps, Range{Partition: r.Partition, From: r.To, To: at.To})
 	}
 	if r.From == r.To {
-		return failure
+		return gaps, failure
 	}
-	found, err := j.compare(ctx, Marks{r.Partition: history.markAt(r.To)}, Histories{r.Partition: history})
+	found, err := w.compare(ctx, Marks{r.Partition: history.markAt(r.To)}, Histories{r.Partition: history})
 	if len(found.lost) > 0 {
-		return fmt.Errorf("%w: the log has lost or replaced %s", errLogChanged, found.lost[0])
+		return nil, fmt.Errorf("%w: the log has lost or replaced %s", errLogChanged, found.lost[0])
 	}
-	return cmp.Or(failure, err)
+	return gaps, cmp.Or(failure, err)
 }
 
 // waitAtHidden ends each partition of a request before hidden records that the table lacks, and returns those.

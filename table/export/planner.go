@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/parquetfile"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Request is what a plan is made of.
@@ -81,13 +83,14 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err := plan.settleColumns(seen, e.Table); err != nil {
 		return nil, err
 	}
-	sized := make([][]Range, len(ranges))
-	for i, r := range ranges {
-		objects, err := e.Source.Objects(ctx, r)
+	var sized [][]Range
+	window := limit.Window[Range]{Items: objectstore.MaxRequests}
+	for objects, err := range limit.Ordered(ctx, window, limit.Each(ranges), e.Source.Objects) {
 		if err != nil {
 			return nil, err
 		}
-		sized[i] = withSizes(r, objects, filled[i], bytesPerOffset(glances, r.Partition))
+		i := len(sized)
+		sized = append(sized, withSizes(ranges[i], objects, filled[i], bytesPerOffset(glances, ranges[i].Partition)))
 	}
 	plan.Splits, err = cut(sized, cmp.Or(request.SplitBytes, splitBytesFor(sized, request.Jobs)))
 	return plan, err

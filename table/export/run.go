@@ -3,12 +3,18 @@ package export
 import (
 	"context"
 	"fmt"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/table/typed"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Export joins a topic and a destination.
@@ -33,6 +39,8 @@ type Export struct {
 	// Scratch is a folder of FS for files that are not complete. It needs room for about two splits a job.
 	FS      vfs.FS
 	Scratch string
+	// Overlap is the number of ranges that may wait for the store beside those that have a job. Each needs a few MiB.
+	Overlap int
 	// Progress may be read at any time.
 	Progress Progress
 }
@@ -69,21 +77,16 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 		defer e.Watch()()
 	}
 	e.Progress.Planned.Add(sumBytes(ranges))
+	jobs = max(jobs, 1)
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, e))
+	group.SetLimit(jobs + e.Overlap)
+	w := &writing{Export: e, plan: plan, intact: found.ends, schemas: schemas, jobs: semaphore.NewWeighted(int64(jobs))}
+	defer w.close()
 	results := make([]Totals, len(ranges))
-	var taken atomic.Int64
-	group, ctx := errgroup.WithContext(ctx)
-	for range min(jobs, len(ranges)) {
-		group.Go(func() error {
-			j, err := newJob(e, plan, plan.decoder(ctx, schemas))
-			if err != nil {
-				return err
-			}
-			defer j.close()
-			j.intact = found.ends
-			for i := taken.Add(1) - 1; i < int64(len(ranges)); i = taken.Add(1) - 1 {
-				if results[i], err = j.finish(ctx, ranges[i]); err != nil {
-					return fmt.Errorf("export %s: %w", ranges[i], err)
-				}
+	for i, r := range ranges {
+		group.Go(func() (err error) {
+			if results[i], err = w.finish(ctx, r); err != nil {
+				return fmt.Errorf("export %s: %w", r, err)
 			}
 			return nil
 		})
@@ -94,4 +97,88 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 		totals.Add(result)
 	}
 	return totals, err
+}
+
+// writing is one call of Run.
+type writing struct {
+	*Export
+	plan    *Plan
+	intact  map[int32]int64 // up to which the logs are those of a plan for plain files
+	schemas *typed.Schemas
+	jobs    *semaphore.Weighted
+
+	mu   sync.Mutex // guards the field below
+	idle []*job
+}
+
+// finish writes the files of a range and then its receipt, unless it has one.
+func (w *writing) finish(ctx context.Context, r Range) (Totals, error) {
+	if ctx.Err() != nil {
+		return Totals{}, ctx.Err()
+	}
+	before, err := w.Work().receipt(ctx, w.plan, r)
+	if err != nil {
+		return Totals{}, err
+	}
+	if before != nil {
+		w.Progress.Planned.Add(-r.Bytes)
+		return before.Totals, nil
+	}
+	read, err := w.readAhead(r, func(visit func(record.Batch, Range) error) ([]Range, error) {
+		return w.readIntact(ctx, r, visit)
+	})
+	if err != nil {
+		return Totals{}, err
+	}
+	made, err := w.write(ctx, r, read)
+	if err == nil {
+		err = made.flush(ctx, w.Work())
+	}
+	if err != nil {
+		return Totals{}, err
+	}
+	for key, size := range made.Sizes {
+		if !strings.HasPrefix(key, DeadFolder) {
+			made.Bytes += size
+		}
+	}
+	return made.Totals, w.Work().write(ctx, receiptKey(w.plan, r), made.receipt)
+}
+
+// write waits for a job, and has it write a range.
+func (w *writing) write(ctx context.Context, r Range, read rangeReader) (output, error) {
+	if err := w.jobs.Acquire(ctx, 1); err != nil {
+		return output{}, err
+	}
+	defer w.jobs.Release(1)
+	j, err := w.takeJob(ctx)
+	if err != nil {
+		return output{}, err
+	}
+	made, err := j.write(ctx, r, read)
+	if err != nil {
+		j.close() // it may have rows of this range
+		return output{}, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.idle = append(w.idle, j)
+	return made, nil
+}
+
+func (w *writing) takeJob(ctx context.Context) (*job, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.idle) == 0 {
+		return newJob(w.Export, w.plan, w.plan.decoder(ctx, w.schemas))
+	}
+	j := w.idle[len(w.idle)-1]
+	w.idle = w.idle[:len(w.idle)-1]
+	return j, nil
+}
+
+func (w *writing) close() {
+	for _, j := range w.idle {
+		j.close()
+	}
 }

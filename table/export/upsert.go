@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
@@ -128,9 +129,12 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 	slices.SortFunc(ranges, func(a, b Range) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
 	})
-	for _, r := range ranges {
-		u.at, u.made, u.records = r, receipt{Sizes: map[string]int64{}}, 0
-		err := u.read(ctx, r)
+	next := 0
+	for read, err := range limit.Ordered(ctx, limit.Window[Range]{Items: 1 + u.Overlap}, limit.Each(ranges), u.open) {
+		r := ranges[next]
+		if next, u.records = next+1, 0; err == nil {
+			err = u.read(r, read)
+		}
 		if err == nil && u.made.Dead > 0 {
 			err = u.publish(ctx, u.plan.deadKey(r), &u.dead)
 		}
@@ -150,6 +154,12 @@ func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
 		}
 	}
 	return nil
+}
+
+func (u *upsertJob) open(ctx context.Context, r Range) (rangeReader, error) {
+	return u.readAhead(r, func(visit func(record.Batch, Range) error) ([]Range, error) {
+		return readPastGaps(ctx, u.Source, Reading{Range: r}, visit)
+	})
 }
 
 func (u *upsertJob) add(r *columns.Record) error {
@@ -214,12 +224,16 @@ func (u *upsertJob) checkTombstones(ctx context.Context) error {
 // under an earlier cleanup policy: the table may have their only copy.
 func (u *upsertJob) wholeTopic(ctx context.Context) (all []Range, err error) {
 	for partition, next := range u.plan.Next[u.plan.TopicID] {
-		first := Reading{Range: Range{Partition: partition, To: min(next, 1)}, Glance: true}
-		gaps, err := readPastGaps(ctx, u.Source, first, func(record.Batch, Range) error { return nil })
+		all = append(all, Range{Partition: partition, To: next})
+	}
+	for gaps, err := range limit.Ordered(ctx, limit.Window[Range]{Items: glancesAtATime}, limit.Each(all),
+		func(ctx context.Context, r Range) ([]Range, error) {
+			first := Reading{Range: Range{Partition: r.Partition, To: min(r.To, 1)}, Glance: true}
+			return readPastGaps(ctx, u.Source, first, func(record.Batch, Range) error { return nil })
+		}) {
 		if err != nil || len(gaps) > 0 {
 			return nil, err
 		}
-		all = append(all, Range{Partition: partition, To: next})
 	}
 	return all, nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/firnlog/firn/internal/limit"
 )
 
 // maxManifestEntries keeps a manifest within a few MiB, so that removing one file from it is cheap.
@@ -128,18 +130,24 @@ func (d *draft) carry(ctx context.Context, change *Change) (kept []Manifest, err
 	for _, f := range change.Remove {
 		remove[f.Path], search[f.Content != Data] = true, true
 	}
-	for _, m := range list {
-		if !m.uncounted && m.AddedFiles+m.ExistingFiles == 0 {
-			continue
+	list = slices.DeleteFunc(slices.Clone(list), func(m Manifest) bool {
+		return !m.uncounted && m.AddedFiles+m.ExistingFiles == 0
+	})
+	rewrites := func(m Manifest) bool { return m.uncounted || slices.Contains(change.MergeManifests, m.Path) }
+	read := func(ctx context.Context, m Manifest) ([]entry, error) {
+		if !rewrites(m) && !search[m.Content != 0] {
+			return nil, nil
 		}
-		var entries []entry
-		rewrite := m.uncounted || slices.Contains(change.MergeManifests, m.Path)
-		if rewrite || search[m.Content != 0] {
-			if entries, err = d.table.Storage.liveEntries(ctx, m); err != nil {
-				return nil, err
-			}
+		return d.table.Storage.liveEntries(ctx, m)
+	}
+	next := 0
+	for entries, err := range limit.Ordered(ctx, limit.Window[Manifest]{Items: readers}, limit.Each(list), read) {
+		if err != nil {
+			return nil, err
 		}
-		if !rewrite && !slices.ContainsFunc(entries, func(e entry) bool { return remove[e.file.Path] }) {
+		m := list[next]
+		next++
+		if !rewrites(m) && !slices.ContainsFunc(entries, func(e entry) bool { return remove[e.file.Path] }) {
 			kept = append(kept, m)
 		} else if err := d.carryEntries(m, entries, remove); err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ const (
 	// maxFailures bounds the consecutive failures that no other writer explains.
 	maxFailures = 5
 	// readers is the number of manifests that are read at a time.
-	readers = 8
+	readers = 32
 )
 
 // Catalog holds the current metadata of one table.

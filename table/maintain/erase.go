@@ -1,6 +1,7 @@
 package maintain
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/iceberg"
 )
 
@@ -16,6 +18,10 @@ const (
 	propertyErasure = "firn.erasure"
 	// erasureCommitBytes of files are rewritten for one commit, which bounds the work that a crash loses.
 	erasureCommitBytes = 1 << 30
+	// filteredFiles are filtered at a time if they have at most filteredBytes together. A larger file is filtered
+	// alone, because a rewrite holds a decompressed row group.
+	filteredFiles = 16
+	filteredBytes = 8 << 20
 )
 
 // Erasure removes rows from a table and from its history.
@@ -24,7 +30,7 @@ type Erasure struct {
 	// OtherRows are removed by the caller afterwards. The first attempt that commits adds them to the count.
 	OtherRows int64
 	// Filter returns how many rows of a data file are to be erased, including deleted ones. If there are any, it writes
-	// the other undeleted rows into new files.
+	// the other undeleted rows into new files. It is called concurrently.
 	Filter func(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
 		erased int64, rest []iceberg.DataFile, err error)
 	// Abandon returns the paths of all files that may be orphans. It must ensure that no writer other than maintenance
@@ -146,27 +152,54 @@ func (e *eraser) removeRows(ctx context.Context) error {
 		return errors.New("another writer has added equality deletes: compact the table with that engine")
 	}
 	w := &rewrite{base: t, inputs: map[string]bool{}, deletes: iceberg.DeletesOf(files)}
-	var rows, bytes int64
-	for _, f := range files {
-		if !e.isUnchecked(f) || bytes >= erasureCommitBytes {
-			continue
-		}
-		erased, rest, err := e.Filter(ctx, t, f, w.deletes[f.Path])
-		if w.outputs = append(w.outputs, rest...); erased > 0 && f.SpecID != t.DefaultSpecID {
-			err = fmt.Errorf("%s has an earlier partitioning: rewrite it with the engine that changed that", f.Path)
-		}
-		if err != nil {
-			discard(ctx, t, w.outputs)
-			return err
-		}
-		if e.clean[f.Path] = erased == 0; erased > 0 {
-			w.inputs[f.Path], rows, bytes = true, rows+erased, bytes+f.Size
-		}
+	unchecked := slices.DeleteFunc(files, func(f iceberg.DataFile) bool { return !e.isUnchecked(f) })
+	rows, err := e.filterSome(ctx, w, unchecked)
+	if err != nil {
+		discard(ctx, t, w.outputs)
+		return err
 	}
 	for _, f := range w.outputs {
 		e.clean[f.Path] = true
 	}
 	return e.update(ctx, rows, func(t *iceberg.Table) (*iceberg.Change, error) { return w.change(ctx, t) })
+}
+
+// filterSome adds the files with erased rows to a rewrite, until it has enough for a commit. It waits for all files
+// that it has started, so that the rewrite has every output even after a failure.
+func (e *eraser) filterSome(ctx context.Context, w *rewrite, files []iceberg.DataFile) (rows int64, failure error) {
+	type filtered struct {
+		file   iceberg.DataFile
+		erased int64
+		rest   []iceberg.DataFile
+	}
+	var bytes int64
+	some := func(yield func(iceberg.DataFile, error) bool) {
+		for _, f := range files {
+			if failure != nil || bytes >= erasureCommitBytes || !yield(f, nil) {
+				return
+			}
+		}
+	}
+	window := limit.Window[iceberg.DataFile]{
+		Items: filteredFiles, Bytes: filteredBytes, Size: func(f iceberg.DataFile) int64 { return f.Size },
+	}
+	filter := func(ctx context.Context, f iceberg.DataFile) (filtered, error) {
+		erased, rest, err := e.Filter(ctx, w.base, f, w.deletes[f.Path])
+		return filtered{f, erased, rest}, err
+	}
+	for r, err := range limit.Ordered(ctx, window, some, filter) {
+		if w.outputs = append(w.outputs, r.rest...); r.erased > 0 && r.file.SpecID != w.base.DefaultSpecID {
+			err = fmt.Errorf("%s has an earlier partitioning: rewrite it with the engine that changed that",
+				r.file.Path)
+		}
+		if failure = cmp.Or(failure, err); failure != nil {
+			continue
+		}
+		if e.clean[r.file.Path] = r.erased == 0; r.erased > 0 {
+			w.inputs[r.file.Path], rows, bytes = true, rows+r.erased, bytes+r.file.Size
+		}
+	}
+	return rows, failure
 }
 
 // seal commits a snapshot without the manifest entries of removed files, whose bounds may be erased values. It reports

@@ -21,7 +21,7 @@ const (
 	// maxExpiredPerCommit bounds the size of a commit and the work after it.
 	maxExpiredPerCommit = 1000
 	// readers is the number of metadata files that are read at a time.
-	readers = 8
+	readers = 32
 )
 
 type note struct {

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -33,11 +34,15 @@ type object struct {
 	ctx    context.Context
 	bucket objectstore.Bucket
 	key    string
+	whole  *bytes.Reader // nil unless the file is in memory
 	err    error
 }
 
 // ReadAt implements io.ReaderAt.
 func (o *object) ReadAt(dst []byte, position int64) (int, error) {
+	if o.whole != nil {
+		return o.whole.ReadAt(dst, position)
+	}
 	n, err := o.bucket.Get(o.ctx, o.key, position, dst)
 	o.err = cmp.Or(o.err, err)
 	return n, err
@@ -45,8 +50,15 @@ func (o *object) ReadAt(dst []byte, position int64) (int, error) {
 
 // Open reads the footer of a file. The schema must have field ids.
 func Open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile, schema columns.Schema) (
-	_ *Reader, err error,
+	*Reader, error,
 ) {
+	return open(ctx, storage, file, schema, readBytes)
+}
+
+// open reads a file of at most wholeBytes into memory.
+func open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile, schema columns.Schema,
+	wholeBytes int64,
+) (_ *Reader, err error) {
 	r := &Reader{path: file.Path, object: object{ctx: ctx, bucket: storage.Bucket}}
 	defer r.explain(&err)
 	if !file.Plain() {
@@ -54,6 +66,13 @@ func Open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile,
 	}
 	if r.object.key, err = storage.Key(file.Path); err != nil {
 		return nil, err
+	}
+	if file.Size <= wholeBytes {
+		data := make([]byte, file.Size)
+		if _, err := r.object.ReadAt(data, 0); err != nil {
+			return nil, err
+		}
+		r.object.whole = bytes.NewReader(data)
 	}
 	// The default codec shares its decoders within the process, but their channels belong to one synctest bubble.
 	r.file, err = parquet.OpenFile(&r.object, file.Size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/iceberg"
@@ -12,20 +13,27 @@ import (
 // shortBytes is the most that a value of a dictionary-encoded column takes on average, if the dictionary is worth it.
 const shortBytes = 16
 
+// openFiles with at most openBytes together are opened ahead of a rewrite. A file of up to a quarter of that is read
+// whole, which saves a request for each column.
+const (
+	openFiles = 32
+	openBytes = 32 << 20
+)
+
 // Rewrite writes the undeleted rows of some data files of one partition into new files, in their order and with the
 // table's current columns. deletes has the position delete files by the path of the data file. The caller must make
 // sure that no equality deletes apply.
 func (r Rewriter) Rewrite(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile,
 ) ([]iceberg.DataFile, error) {
-	return r.Without(ctx, table, data, func(file *iceberg.DataFile) (*Positions, error) {
+	return r.Without(ctx, table, data, func(ctx context.Context, file *iceberg.DataFile) (*Positions, error) {
 		return Deleted(ctx, table.Storage, file, deletes[file.Path])
 	})
 }
 
-// Without is Rewrite with a function that returns the rows to omit from each file.
+// Without is Rewrite with a function that returns the rows to omit from each file. It is called concurrently.
 func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
-	omit func(*iceberg.DataFile) (*Positions, error),
+	omit func(context.Context, *iceberg.DataFile) (*Positions, error),
 ) ([]iceberg.DataFile, error) {
 	if len(data) == 0 {
 		return nil, nil
@@ -39,10 +47,18 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 		return nil, err
 	}
 	defer w.Close()
-	for i := range data {
-		omitted, err := omit(&data[i])
+	prepare := func(ctx context.Context, file iceberg.DataFile) (in input, err error) {
+		if in.omitted, err = omit(ctx, &file); err == nil {
+			in.Reader, err = open(ctx, table.Storage, &file, schema, openBytes/4)
+		}
+		return in, err
+	}
+	window := limit.Window[iceberg.DataFile]{
+		Items: openFiles, Bytes: openBytes, Size: func(f iceberg.DataFile) int64 { return f.Size },
+	}
+	for in, err := range limit.Ordered(ctx, window, limit.Each(data), prepare) {
 		if err == nil {
-			err = w.copy(ctx, &data[i], schema, omitted)
+			err = w.copy(ctx, in)
 		}
 		if err != nil {
 			return nil, err
@@ -82,14 +98,16 @@ func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataF
 	return schema, nil
 }
 
-func (w *Writer) copy(ctx context.Context, file *iceberg.DataFile, schema columns.Schema, omitted *Positions) error {
-	r, err := Open(ctx, w.storage, file, schema)
-	if err != nil {
-		return err
-	}
+// input is an open file of a rewrite. It holds no pages before its first row is read.
+type input struct {
+	*Reader
+	omitted *Positions
+}
+
+func (w *Writer) copy(ctx context.Context, r input) error {
 	defer r.Close()
-	for row := range file.Rows {
-		if omitted.Has(row) {
+	for row := range r.file.NumRows() {
+		if r.omitted.Has(row) {
 			continue
 		}
 		if err := r.Read(row, 0, len(r.leaves), w.Rows); err != nil {

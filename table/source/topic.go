@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -18,7 +17,7 @@ import (
 const (
 	// requestBytes and requestsAhead bring one job more from a store than it can write, in little memory.
 	requestBytes  = 2 << 20
-	requestsAhead = 3
+	requestsAhead = 8
 	// glanceBytes is what one request reads for a sample.
 	glanceBytes = 256 << 10
 )
@@ -45,6 +44,7 @@ var _ export.Source = (*Topic)(nil)
 type history struct {
 	bucket         segment.Getter
 	snapshot       *bulk.Snapshot
+	held           map[int32]bulk.Range // by partition
 	whole, glances *bulk.Reader
 }
 
@@ -74,11 +74,16 @@ func (t *Topic) Use(bucket segment.Getter, snapshot *bulk.Snapshot) {
 	}
 	reader := func(splitBytes int64) *bulk.Reader {
 		return bulk.NewReader(bulk.Options{
-			Bucket: bucket, Snapshot: snapshot, ReadCommitted: true, SplitBytes: splitBytes, Concurrency: requestsAhead,
-			MemoryBytes: (requestsAhead + 2) * requestBytes,
+			Bucket: bucket, Snapshot: snapshot, ReadCommitted: true, SplitBytes: splitBytes,
+			MemoryBytes: requestsAhead * requestBytes,
 		})
 	}
-	t.history.Store(&history{bucket, snapshot, reader(requestBytes), reader(glanceBytes)})
+	held := map[int32]bulk.Range{}
+	for i := range snapshot.Partitions {
+		p := &snapshot.Partitions[i]
+		held[p.Partition] = bulk.Range{Partition: p.Partition, From: p.Start, To: p.End}
+	}
+	t.history.Store(&history{bucket, snapshot, held, reader(requestBytes), reader(glanceBytes)})
 }
 
 // has returns the offsets [start, end) of a partition that are in the bucket.
@@ -86,11 +91,7 @@ func (h *history) has(partition int32) (start, end int64) {
 	if h == nil {
 		return 0, 0
 	}
-	all := h.snapshot.Partitions
-	if i := slices.IndexFunc(all, func(p bulk.Partition) bool { return p.Partition == partition }); i >= 0 {
-		return all[i].Start, all[i].End
-	}
-	return 0, 0
+	return h.held[partition].From, h.held[partition].To
 }
 
 // Objects implements export.Source.

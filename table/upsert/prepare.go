@@ -206,7 +206,7 @@ func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.P
 	case a.RewriteFiles:
 		a.Remove = append(a.Remove, file.DataFile)
 		added, err = a.Files.Without(ctx, a.table, []iceberg.DataFile{file.DataFile},
-			func(*iceberg.DataFile) (*rewrite.Positions, error) { return deleted, nil })
+			func(context.Context, *iceberg.DataFile) (*rewrite.Positions, error) { return deleted, nil })
 	default:
 		added, err = a.deleteWriter.WriteDeletes(ctx, &file.DataFile, deleted)
 	}

@@ -90,7 +90,7 @@ func (s *session) explain(err error) error {
 func (s *session) openDestination() error {
 	s.FS, s.Scratch = vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
 	s.Runner, s.IsDead, s.Note, s.Watch = thisRunner(), isDead, s.note, s.watchProgress
-	s.Compaction, s.Schemas = s.compaction, s.schemas
+	s.Compaction, s.Schemas, s.Overlap = s.compaction, s.schemas, objectstore.MaxRequests
 	if s.destination.catalog != "" {
 		return s.openTable()
 	}

@@ -19,6 +19,9 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
+// overlap is half of what `firn export` uses, because many tables may be written at a time.
+const overlap = 32
+
 // table is what a job keeps between its runs.
 type table struct {
 	*worker
@@ -104,7 +107,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 	r.export = export.Export{
 		Source: &r.source, Table: t.destination, Lineage: brokers, Compaction: brokers.Compaction, Schemas: t.schemas,
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
-		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) },
+		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) }, Overlap: overlap,
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,

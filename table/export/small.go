@@ -1,0 +1,119 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/table/spill"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+const (
+	// smallBytes is the size up to which a range or a file waits for the store in memory, without occupying a job. The
+	// time for such a one is that of its requests.
+	smallBytes = 1 << 20
+	// heldPuts is the number of files of one range that are put at a time.
+	heldPuts = 8
+)
+
+// rangeReader visits the batches of one range, as readPastGaps does.
+type rangeReader func(visit func(record.Batch, Range) error) (gaps []Range, err error)
+
+// readAhead reads a small range into memory, and returns a reader of that. It returns the reader of any other range
+// unchanged, also if the range turns out to be larger than its estimate.
+func (e *Export) readAhead(r Range, read rangeReader) (rangeReader, error) {
+	if e.Overlap == 0 || r.Bytes == 0 || r.Bytes > smallBytes {
+		return read, nil
+	}
+	var batches []record.Batch
+	var wanted []Range
+	size := 0
+	gaps, err := read(func(batch record.Batch, part Range) error {
+		if size += len(batch); size > 2*smallBytes {
+			return errEnough
+		}
+		batches, wanted = append(batches, bytes.Clone(batch)), append(wanted, part)
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		return read, nil
+	}
+	return func(visit func(record.Batch, Range) error) ([]Range, error) {
+		for i, batch := range batches {
+			if err := visit(batch, wanted[i]); err != nil {
+				return nil, err
+			}
+		}
+		return gaps, nil
+	}, err
+}
+
+// output is what has been made of one range.
+type output struct {
+	receipt
+	held      []heldFile // not published yet
+	heldBytes int64
+}
+
+type heldFile struct {
+	key  string
+	data []byte
+}
+
+// publishLater is publish, except that it keeps small files in memory until flush.
+func (j *job) publishLater(ctx context.Context, key string, from *spill.File) error {
+	if j.Overlap == 0 || from.Size() > smallBytes {
+		return j.publish(ctx, key, from)
+	}
+	if j.made.heldBytes+from.Size() > smallBytes {
+		if err := j.made.flush(ctx, j.Work()); err != nil {
+			return err
+		}
+	}
+	data := make([]byte, from.Size())
+	if _, err := io.ReadFull(io.NewSectionReader(from, 0, from.Size()), data); err != nil {
+		return err
+	}
+	j.made.held, j.made.heldBytes = append(j.made.held, heldFile{key, data}), j.made.heldBytes+from.Size()
+	from.Reset()
+	return nil
+}
+
+// flush publishes the files that are in memory.
+func (o *output) flush(ctx context.Context, to Ledger) error {
+	held := o.held
+	o.held, o.heldBytes = nil, 0
+	i := 0
+	for size, err := range limit.Ordered(ctx, limit.Window[heldFile]{Items: heldPuts}, limit.Each(held),
+		func(ctx context.Context, file heldFile) (int64, error) {
+			return to.publish(ctx, file.key, bytes.NewReader(file.data), int64(len(file.data)))
+		}) {
+		if err != nil {
+			return err
+		}
+		o.Sizes[held[i].key] = size
+		i++
+	}
+	return nil
+}
+
+// publish puts a scratch file in its place and empties it.
+func (j *job) publish(ctx context.Context, key string, from *spill.File) (err error) {
+	j.made.Sizes[key], err = j.Work().publish(ctx, key, from, from.Size())
+	from.Reset()
+	return err
+}
+
+// publish puts a file, and returns the size of the one that has its key. A file that an earlier attempt has put there
+// stays: somebody may have read it, and it may have records that the log has lost since.
+func (l Ledger) publish(ctx context.Context, key string, body io.ReaderAt, size int64) (int64, error) {
+	info, err := l.Bucket.Stat(ctx, key)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return size, l.Bucket.Put(ctx, key, body, size, objectstore.PutOptions{})
+	}
+	return info.Size, err
+}
