@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"context"
 	"slices"
 
 	"github.com/firnlog/firn/internal/access"
@@ -36,7 +35,7 @@ func readAccess(c *command.Cursor) Access {
 }
 
 // writeAccess writes the shards of ACLs, credentials and quotas that have changed.
-func (w *Writer) writeAccess(ctx context.Context, d *draft, img *image.Image) error {
+func (w *Writer) writeAccess(d *draft, img *image.Image) error {
 	if w.access != nil && *w.access == img.AccessVersion() {
 		return nil
 	}
@@ -57,7 +56,7 @@ func (w *Writer) writeAccess(ctx context.Context, d *draft, img *image.Image) er
 	}
 	for number := range shards {
 		shards[number].shardID = shardID{shardOfAccess, uint32(number)}
-		if err := w.putShard(ctx, d, &shards[number]); err != nil {
+		if err := w.putShard(d, &shards[number]); err != nil {
 			return err
 		}
 	}

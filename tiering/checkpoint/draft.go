@@ -1,15 +1,8 @@
 package checkpoint
 
-import (
-	"context"
-	"fmt"
-	"hash/crc32"
-
-	"github.com/firnlog/firn/tiering/segment"
-)
-
 // draft is the list of shards of the checkpoint that comes next.
 type draft struct {
+	puts    *shardPuts
 	refs    map[shardID]shardRef
 	changed bool  // since the last checkpoint
 	level   int16 // the feature level at which it is written
@@ -46,8 +39,8 @@ func (d *draft) list() []shardRef {
 	return refs
 }
 
-// putShard writes a shard, unless it is what the last checkpoint has.
-func (w *Writer) putShard(ctx context.Context, d *draft, s *shard) error {
+// putShard starts to write a shard, unless it is what the last checkpoint has.
+func (w *Writer) putShard(d *draft, s *shard) error {
 	if s.omitted() {
 		d.drop(s.shardID)
 		return nil
@@ -61,29 +54,9 @@ func (w *Writer) putShard(ctx context.Context, d *draft, s *shard) error {
 	if before, existed := d.refs[s.shardID]; existed && before.digest == digest {
 		return nil
 	}
-	ref, err := w.storeShard(ctx, s.shardID, version, contents, digest)
+	ref, err := d.puts.start(s.shardID, version, contents, digest)
 	if err == nil {
 		d.take(ref)
 	}
 	return err
-}
-
-// storeShard puts the object of a shard.
-func (w *Writer) storeShard(
-	ctx context.Context, id shardID, version int, contents []byte, digest [digestSize]byte,
-) (shardRef, error) {
-	if len(contents) > segment.MaxTailBytes {
-		return shardRef{}, fmt.Errorf("shard %d of %s would have %d bytes, more than the limit of %d", id.number,
-			id.kind, len(contents), segment.MaxTailBytes)
-	}
-	object := seal(segment.KindShard, version, contents)
-	ref := shardRef{
-		shardID: id, id: w.options.NewID(), bytes: int64(len(object)), checksum: crc32.Checksum(object, castagnoli),
-		digest: digest,
-	}
-	if err := putObject(ctx, w.options.Bucket, ref.key(w.options.ClusterID), object); err != nil {
-		return ref, fmt.Errorf("write a checkpoint shard: %w", err)
-	}
-	w.metrics.bytes.Add(float64(len(object)))
-	return ref, nil
 }

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,7 +21,7 @@ func journalsOf(img *image.Image) int32 {
 
 // writeGroups writes the shards of groups as at feature level 0, by a broker that coordinates all of them. While not
 // all are known, those of the last checkpoint stay.
-func (w *Writer) writeGroups(ctx context.Context, d *draft) error {
+func (w *Writer) writeGroups(d *draft) error {
 	img := w.options.Metadata.Image()
 	groups := map[string]Group{}
 	for _, name := range img.GroupConfigNames() {
@@ -53,7 +52,7 @@ func (w *Writer) writeGroups(ctx context.Context, d *draft) error {
 	}
 	for number := range shards {
 		sortGroups(shards[number].groups)
-		if err := w.putShard(ctx, d, &shards[number]); err != nil {
+		if err := w.putShard(d, &shards[number]); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,9 @@ func (b *tracedBucket) Put(ctx context.Context, key string, body io.ReaderAt, si
 	if b.fails(objectstore.OpPut, key) {
 		return errBroken
 	}
+	b.world.putting.Lock()
 	b.world.puts = append(b.world.puts, key)
+	b.world.putting.Unlock()
 	return b.Bucket.Put(ctx, key, body, size, options)
 }
 

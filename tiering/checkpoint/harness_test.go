@@ -148,6 +148,7 @@ type world struct {
 	meta     *fakeMetadata
 	bucket   *objectstore.Memory
 	failing  atomic.Pointer[func(objectstore.Call) bool] // which calls to the bucket fail
+	putting  sync.Mutex                                  // orders the parallel writes of puts
 	puts     []string                                    // keys
 	writer   *Writer
 	stop     context.CancelFunc

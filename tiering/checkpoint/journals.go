@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -72,13 +73,11 @@ func (w *Writer) untilOffsets() time.Duration {
 // coordinates itself, too.
 func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 	img := w.options.Metadata.Image()
-	if err := w.putShard(ctx, d, groupConfigs(img)); err != nil {
+	if err := w.putShard(d, groupConfigs(img)); err != nil {
 		return err
 	}
-	for _, report := range w.tracker.reports() {
-		if err := w.accept(ctx, d, img, &report); err != nil {
-			return err
-		}
+	if err := w.accept(ctx, d, img); err != nil {
+		return err
 	}
 	journals := journalsOf(img)
 	if own {
@@ -86,7 +85,7 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 			if !leads(w.options.Metadata.Image(), w.options.BrokerID, uint32(journal.Partition), journal.Epoch) {
 				return nil
 			}
-			return w.putShard(ctx, d, shardOfJournal(journal, journals))
+			return w.putShard(d, shardOfJournal(journal, journals))
 		})
 		if err != nil {
 			return fmt.Errorf("write committed offsets: %w", err)
@@ -103,27 +102,35 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 	return nil
 }
 
-// accept makes a shard that was reported part of the next checkpoint, unless it is of an earlier leader or was heard by
+// accept makes the reported shards part of the next checkpoint, unless they are of an earlier leader or were heard by
 // an earlier controller: there may be newer ones. One that is gone would make the checkpoint useless.
-func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image, report *report) error {
-	ref := &report.ref
-	if report.term != w.term || !leads(img, report.from, ref.number, report.epoch) || d.refs[ref.shardID].id == ref.id {
-		w.tracker.forget(*report)
-		return nil
+func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image) error {
+	var fresh []report
+	for _, r := range w.tracker.reports() {
+		if r.term != w.term || !leads(img, r.from, r.ref.number, r.epoch) || d.refs[r.ref.shardID].id == r.ref.id {
+			w.tracker.forget(r)
+		} else {
+			fresh = append(fresh, r)
+		}
 	}
-	key := ref.key(w.options.ClusterID)
-	_, err := w.options.Bucket.Stat(ctx, key)
-	switch {
-	case errors.Is(err, objectstore.ErrNotFound):
-		w.options.Logger.Warn("committed offsets that a broker reported as written are missing from the object store",
-			"broker",
-			report.from, "journal", ref.number, "key", key)
-		w.tracker.forget(*report)
-		return nil
-	case err != nil:
-		return fmt.Errorf("find the committed offsets that broker %d wrote: %w", report.from, err)
+	window := limit.Window[report]{Items: objectstore.MaxRequests}
+	for r, err := range limit.Ordered(objectstore.WithFlow(ctx, w), window, limit.Each(fresh),
+		func(ctx context.Context, r report) (report, error) {
+			_, err := w.options.Bucket.Stat(ctx, r.ref.key(w.options.ClusterID))
+			return r, err
+		}) {
+		switch {
+		case errors.Is(err, objectstore.ErrNotFound):
+			w.options.Logger.Warn(
+				"committed offsets that a broker reported as written are missing from the object store",
+				"broker", r.from, "journal", r.ref.number, "key", r.ref.key(w.options.ClusterID))
+			w.tracker.forget(r)
+		case err != nil:
+			return fmt.Errorf("find the committed offsets that broker %d wrote: %w", r.from, err)
+		default:
+			d.take(r.ref)
+		}
 	}
-	d.take(*ref)
 	return nil
 }
 
@@ -157,25 +164,31 @@ func (w *Writer) writeJournals(ctx context.Context) ([]report, error) {
 	}
 	var reports []report
 	journals, version := journalsOf(w.options.Metadata.Image()), versionAt(w.level())
-	return reports, w.journals(func(journal Journal) error {
-		s := shardOfJournal(journal, journals)
-		contents := s.append(nil, w.options.ClusterID, version)
-		digest := digestOf(contents)
-		if listed[s.shardID].digest == digest {
-			delete(w.reported, s.shardID)
-			return nil
-		}
-		last := w.reported[s.shardID]
-		if last.epoch != journal.Epoch || last.ref.digest != digest || time.Since(last.writtenAt) > reportedFor {
-			last = report{epoch: journal.Epoch, writtenAt: time.Now()}
-			if last.ref, err = w.storeShard(ctx, s.shardID, version, contents, digest); err != nil {
-				return err
+	err = w.withPuts(ctx, func(puts *shardPuts) error {
+		return w.journals(func(journal Journal) (err error) {
+			s := shardOfJournal(journal, journals)
+			contents := s.append(nil, w.options.ClusterID, version)
+			digest := digestOf(contents)
+			if listed[s.shardID].digest == digest {
+				delete(w.reported, s.shardID)
+				return nil
 			}
-			w.reported[s.shardID] = last
-		}
-		reports = append(reports, last)
-		return nil
+			last := w.reported[s.shardID]
+			if last.epoch != journal.Epoch || last.ref.digest != digest || time.Since(last.writtenAt) > reportedFor {
+				last = report{epoch: journal.Epoch, writtenAt: time.Now()}
+				last.ref, err = puts.start(s.shardID, version, contents, digest)
+			}
+			reports = append(reports, last)
+			return err
+		})
 	})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range reports {
+		w.reported[r.ref.shardID] = r
+	}
+	return reports, nil
 }
 
 // listed is what the newest checkpoint consists of. Of one that is damaged or deleted nothing is known.

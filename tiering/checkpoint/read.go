@@ -29,9 +29,6 @@ const maxListings = 5
 // maxRootBytes bounds what a key may make a reader allocate: a root names a hundred shards.
 const maxRootBytes = 16 << 20
 
-// readWorkers is how many objects are read at a time.
-const readWorkers = 32
-
 // Clusters lists the clusters that have anything in the bucket. It takes a request for each.
 func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, error) {
 	var clusters []kafka.UUID
@@ -144,7 +141,7 @@ func readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, 
 func readShards(ctx context.Context, bucket objectstore.Bucket, root *Root) (*Checkpoint, error) {
 	shards := make([]*shard, len(root.shards))
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(readWorkers)
+	group.SetLimit(objectstore.MaxRequests)
 	for i := range root.shards {
 		group.Go(func() error {
 			var err error

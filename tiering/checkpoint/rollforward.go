@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -90,6 +91,9 @@ func (f *Forward) follow(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		next := sameBase(objects)
 		if next[0].key.BaseOffset >= edge.End {
+			if next[0].ahead == nil && next[0].key.BaseOffset == edge.End {
+				readAhead(ctx, bucket, edge, objects)
+			}
 			err = f.accept(ctx, bucket, edge, next)
 		} else if f.Last != nil {
 			overlaps = append(overlaps, overlap{objects, edge.LeaderEpoch})
@@ -112,6 +116,41 @@ func sameBase(objects []found) []found {
 type found struct {
 	key   segment.Key
 	bytes int64
+	ahead *tailRead // nil unless the tail was read ahead and is not used yet
+}
+
+type tailRead struct {
+	tail *segment.Tail
+	err  error
+}
+
+// tailsAhead is the number of tails of one partition that are read at a time. Each takes 256 KiB or more, and many
+// partitions are rolled forward in parallel.
+const tailsAhead = 8
+
+// readAhead reads the tails of the next objects that continue the log if all are intact.
+func readAhead(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found) {
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	for i, started := 0, 0; i < len(objects) && objects[i].key.BaseOffset <= edge.End && started < tailsAhead; i++ {
+		object := &objects[i]
+		if object.key.BaseOffset < edge.End || object.key.LeaderEpoch < edge.LeaderEpoch {
+			continue
+		}
+		edge.End, edge.LeaderEpoch, started = object.key.EndOffset, object.key.LeaderEpoch, started+1
+		reading.Go(func() {
+			tail, err := object.readTail(ctx, bucket)
+			object.ahead = &tailRead{tail, err}
+		})
+	}
+}
+
+func (o *found) readTail(ctx context.Context, bucket objectstore.Bucket) (*segment.Tail, error) {
+	if read := o.ahead; read != nil {
+		o.ahead = nil
+		return read.tail, read.err
+	}
+	return segment.ReadTail(ctx, bucket, o.key.String(), o.bytes, 0)
 }
 
 // abandonedSuffix follows the key of a segment in that of its mark, which a listing therefore returns next.
@@ -139,7 +178,7 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 	after := segment.StartAfter(edge.ClusterID, edge.Partition, edge.End)
 	err := bucket.List(ctx, prefix, after, func(object objectstore.ObjectInfo) error {
 		if key, err := segment.ParseKey(object.Key); err == nil { // others are nothing of ours
-			objects = append(objects, found{key, object.Size})
+			objects = append(objects, found{key: key, bytes: object.Size})
 		} else if last := len(objects) - 1; last >= 0 && object.Key == objects[last].key.String()+abandonedSuffix {
 			objects = objects[:last]
 		}
@@ -158,11 +197,12 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 
 // accept takes the first of several objects with the same base offset that is sound and fits.
 func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found) error {
-	for _, object := range objects {
+	for i := range objects {
+		object := &objects[i]
 		if object.key.LeaderEpoch < edge.LeaderEpoch {
 			return nil // and so are those that follow
 		}
-		tail, err := segment.ReadTail(ctx, bucket, object.key.String(), object.bytes, 0)
+		tail, err := object.readTail(ctx, bucket)
 		switch {
 		case segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound):
 			f.Damaged = append(f.Damaged, err.Error())

@@ -110,19 +110,21 @@ func (w *Writer) writeWatermarks(ctx context.Context, next *Root, marks map[kafk
 	sorted := slices.SortedFunc(maps.Values(marks), func(a, b mark) int {
 		return cmp.Or(bytes.Compare(a.tp.ID[:], b.tp.ID[:]), cmp.Compare(a.tp.Partition, b.tp.Partition))
 	})
-	s := &shard{shardID: shardID{kind: shardOfWatermarks}}
-	for some := range slices.Chunk(sorted, maxMarks) {
-		s.marks = some
-		contents := s.append(nil, w.options.ClusterID, versionOfLevel9)
-		ref, err := w.storeShard(ctx, s.shardID, versionOfLevel9, contents, digestOf(contents))
-		if err != nil {
-			return err
+	return w.withPuts(ctx, func(puts *shardPuts) error {
+		s := &shard{shardID: shardID{kind: shardOfWatermarks}}
+		for some := range slices.Chunk(sorted, maxMarks) {
+			s.marks = some
+			contents := s.append(nil, w.options.ClusterID, versionOfLevel9)
+			ref, err := puts.start(s.shardID, versionOfLevel9, contents, digestOf(contents))
+			if err != nil {
+				return err
+			}
+			next.shards = append(next.shards, ref)
+			s.number++
 		}
-		next.shards = append(next.shards, ref)
-		s.number++
-	}
-	sortRefs(next.shards)
-	return nil
+		sortRefs(next.shards)
+		return nil
+	})
 }
 
 // loadWatermarks continues with the watermarks of the newest checkpoint that has them intact.

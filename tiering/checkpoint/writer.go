@@ -273,25 +273,10 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 			return nil, false, err
 		}
 	}
-	if err := w.writeTopics(ctx, d, img, dirty); err != nil {
-		return nil, false, err
-	}
-	if err := w.putShard(ctx, d, gatherAttachments(img)); err != nil {
-		return nil, false, err
-	}
-	if err := w.putShard(ctx, d, gatherLinks(img)); err != nil {
-		return nil, false, err
-	}
-	if err := w.writeAccess(ctx, d, img); err != nil {
-		return nil, false, err
-	}
-	switch {
-	case w.journals == nil:
-	case d.level == 0:
-		err = w.writeGroups(ctx, d)
-	default:
-		err = w.writeOffsets(ctx, d, offsets)
-	}
+	err = w.withPuts(ctx, func(puts *shardPuts) error {
+		d.puts = puts
+		return w.fillDraft(ctx, d, img, dirty, offsets)
+	})
 	if err != nil {
 		return nil, false, err
 	}
@@ -303,8 +288,29 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 	}, d.changed, nil
 }
 
+func (w *Writer) fillDraft(ctx context.Context, d *draft, img *image.Image, dirty map[shardID]struct{},
+	offsets bool,
+) error {
+	if err := w.writeTopics(d, img, dirty); err != nil {
+		return err
+	}
+	if err := w.putShard(d, gatherAttachments(img)); err != nil {
+		return err
+	}
+	if err := w.putShard(d, gatherLinks(img)); err != nil {
+		return err
+	}
+	switch err := w.writeAccess(d, img); {
+	case err != nil || w.journals == nil:
+		return err
+	case d.level == 0:
+		return w.writeGroups(d)
+	}
+	return w.writeOffsets(ctx, d, offsets)
+}
+
 // writeTopics writes the shards of topics that may have changed.
-func (w *Writer) writeTopics(ctx context.Context, d *draft, img *image.Image, dirty map[shardID]struct{}) error {
+func (w *Writer) writeTopics(d *draft, img *image.Image, dirty map[shardID]struct{}) error {
 	gathered := w.gatherTopics(img, dirty)
 	for id := range dirty {
 		s := gathered[id]
@@ -314,7 +320,7 @@ func (w *Writer) writeTopics(ctx context.Context, d *draft, img *image.Image, di
 		if err := w.fill(s); err != nil {
 			return err
 		}
-		if err := w.putShard(ctx, d, s); err != nil {
+		if err := w.putShard(d, s); err != nil {
 			return err
 		}
 	}

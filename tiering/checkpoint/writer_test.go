@@ -213,6 +213,8 @@ func TestACrashAtEachStepLeavesACheckpoint(t *testing.T) {
 			}
 			calls := 0
 			w.fail(func(call objectstore.Call) bool {
+				w.putting.Lock()
+				defer w.putting.Unlock()
 				if call.Operation == objectstore.OpPut || call.Operation == objectstore.OpDelete {
 					calls++
 				}

@@ -1,0 +1,61 @@
+package checkpoint
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// putBytes bounds the encoded shards that are being written. A larger shard is written alone.
+const putBytes = 16 << 20
+
+// shardPuts writes shards in parallel. A failure ends the other requests.
+type shardPuts struct {
+	writer *Writer
+	ctx    context.Context // of the requests
+	group  *errgroup.Group
+	room   *semaphore.Weighted
+}
+
+// withPuts calls write, and waits for the requests that it has started. Only if it succeeds do all shards exist.
+func (w *Writer) withPuts(ctx context.Context, write func(*shardPuts) error) error {
+	p := &shardPuts{writer: w, room: semaphore.NewWeighted(putBytes)}
+	p.group, p.ctx = errgroup.WithContext(objectstore.WithFlow(ctx, w))
+	p.group.SetLimit(objectstore.MaxRequests)
+	err := write(p)
+	if failure := p.group.Wait(); failure != nil {
+		return failure
+	}
+	return err
+}
+
+// start starts to put the object of a shard.
+func (p *shardPuts) start(id shardID, version int, contents []byte, digest [digestSize]byte) (shardRef, error) {
+	if len(contents) > segment.MaxTailBytes {
+		return shardRef{}, fmt.Errorf("shard %d of %s would have %d bytes, more than the limit of %d", id.number,
+			id.kind, len(contents), segment.MaxTailBytes)
+	}
+	w, object := p.writer, seal(segment.KindShard, version, contents)
+	ref := shardRef{
+		shardID: id, id: w.options.NewID(), bytes: int64(len(object)), checksum: crc32.Checksum(object, castagnoli),
+		digest: digest,
+	}
+	if err := p.room.Acquire(p.ctx, min(ref.bytes, putBytes)); err != nil {
+		return ref, err
+	}
+	p.group.Go(func() error {
+		defer p.room.Release(min(ref.bytes, putBytes))
+		if err := putObject(p.ctx, w.options.Bucket, ref.key(w.options.ClusterID), object); err != nil {
+			return fmt.Errorf("write a checkpoint shard: %w", err)
+		}
+		w.metrics.bytes.Add(float64(len(object)))
+		return nil
+	})
+	return ref, nil
+}
