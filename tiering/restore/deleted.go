@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -19,21 +20,29 @@ type DeletedTopic struct {
 	Deletion checkpoint.DeletedTopic
 }
 
-// addDeleted plans the deleted topics of a checkpoint.
+// addDeleted plans the deleted topics of a checkpoint, with a limit on their partitions at a time.
 func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) error {
-	for i := range read.Deleted {
-		deleted := &read.Deleted[i]
-		source := deleted.Alone(read.Root)
-		one := &planner{
-			bucket: p.bucket, cluster: p.cluster, plan: &Plan{NextProducerID: p.plan.NextProducerID},
-			uploads: deleted.Uploads, fences: p.fences, resumes: p.resumes,
-			manifests: manifest.New(manifest.Options{
-				Source: source, Bucket: p.bucket, ClusterID: p.cluster, CacheBytes: cacheBytes,
-			}),
-		}
-		if err := one.addTopics(ctx, source.Topics); err != nil {
+	window := limit.Window[checkpoint.DeletedTopic]{
+		Items: objectstore.MaxRequests, Bytes: objectstore.MaxRequests,
+		Size: func(deleted checkpoint.DeletedTopic) int64 { return int64(len(deleted.Topic.Partitions)) },
+	}
+	next := 0
+	for one, err := range limit.Ordered(ctx, window, limit.Each(read.Deleted),
+		func(ctx context.Context, deleted checkpoint.DeletedTopic) (*planner, error) {
+			source := deleted.Alone(read.Root)
+			one := &planner{
+				bucket: p.bucket, cluster: p.cluster, plan: &Plan{}, uploads: deleted.Uploads, fences: p.fences,
+				resumes: p.resumes, manifests: manifest.New(manifest.Options{
+					Source: source, Bucket: p.bucket, ClusterID: p.cluster, CacheBytes: cacheBytes,
+				}),
+			}
+			return one, one.addTopics(ctx, source.Topics)
+		}) {
+		deleted := &read.Deleted[next]
+		if next++; err != nil {
 			return fmt.Errorf("deleted topic with id %s: %w", deleted.Topic.ID, err)
 		}
+		one.plan.NextProducerID = p.plan.NextProducerID
 		one.finish()
 		p.plan.NextProducerID = one.plan.NextProducerID - producerMargin
 		p.plan.Deleted = append(p.plan.Deleted, DeletedTopic{Topic: one.plan.Topics[0], Deletion: *deleted})

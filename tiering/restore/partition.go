@@ -34,9 +34,12 @@ type planner struct {
 	successors []kafka.UUID
 }
 
+// planning is the flow of the requests for a plan.
+type planning struct{}
+
 func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(workers)
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, planning{}))
+	group.SetLimit(objectstore.MaxRequests)
 	p.plan.Topics = make([]Topic, len(topics))
 	for i := range topics {
 		from, to := &topics[i], &p.plan.Topics[i]

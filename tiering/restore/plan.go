@@ -122,8 +122,6 @@ type Clamp struct {
 }
 
 const (
-	// workers is how many partitions are looked at at a time: they wait for the store, not for the processor.
-	workers = 32
 	// epochMargin is how far the leader epochs go up. Clients know those of restarts that left nothing in the bucket,
 	// and pass over metadata with an epoch below the one they know.
 	epochMargin = 1000
