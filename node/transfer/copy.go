@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"hash/crc32"
@@ -12,20 +13,20 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 const (
-	// parallel copies hide the time that a store takes to answer.
-	parallel = 8
+	// memoryBytes bounds the objects and blocks that are being copied.
+	memoryBytes = 128 << 20
 	// pageObjects are compared at a time: their keys take a few megabytes.
 	pageObjects = 10_000
 	// wholeBytes is the size up to which an object is read once and kept. Larger ones are read twice, since their checksum
 	// is declared before they are sent.
 	wholeBytes = 8 << 20
-	blockBytes = 1 << 20
 	// checkpointFolder has the objects that name others (docs/internals/format.md, section 7).
 	checkpointFolder = "/meta/ckpt/"
 )
@@ -107,14 +108,22 @@ func (c *copier) missing(ctx context.Context, prefix, after string, objects []ob
 	if err != nil {
 		return err
 	}
-	copying, ctx := errgroup.WithContext(ctx)
-	copying.SetLimit(parallel)
+	copying, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, c))
+	copying.SetLimit(objectstore.MaxRequests)
+	memory := semaphore.NewWeighted(memoryBytes)
 	for _, object := range objects {
 		if size, found := there[object.Key]; found && size == object.Size {
 			c.count(func(r *Report) { r.Present++; r.PresentBytes += size })
 			continue
 		}
-		copying.Go(func() error { return c.object(ctx, object) })
+		needs := min(object.Size, heldBlocks*blockBytes)
+		if err := memory.Acquire(ctx, needs); err != nil {
+			return cmp.Or(copying.Wait(), err)
+		}
+		copying.Go(func() error {
+			defer memory.Release(needs)
+			return c.object(ctx, object)
+		})
 	}
 	return copying.Wait()
 }
@@ -155,24 +164,7 @@ func (c *copier) open(ctx context.Context, object objectstore.ObjectInfo) (
 		_, err := c.from.Get(ctx, object.Key, 0, data)
 		return bytes.NewReader(data), crc32.Checksum(data, castagnoli), err
 	}
-	remote := &reader{ctx: ctx, bucket: c.from, key: object.Key}
-	hash := crc32.New(castagnoli)
-	_, err = io.CopyBuffer(hash, io.NewSectionReader(remote, 0, object.Size), make([]byte, blockBytes))
-	return remote, hash.Sum32(), err
-}
-
-// reader reads an object where it lies.
-type reader struct {
-	ctx    context.Context // of the one call of Put that reads
-	bucket objectstore.Bucket
-	key    string
-}
-
-// ReadAt implements io.ReaderAt.
-func (r *reader) ReadAt(data []byte, offset int64) (int, error) {
-	n, err := r.bucket.Get(r.ctx, r.key, offset, data)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = io.EOF
-	}
-	return n, err
+	large := &largeObject{ObjectInfo: object, ctx: ctx, bucket: c.from}
+	checksum, err = large.checksum(ctx)
+	return large, checksum, err
 }

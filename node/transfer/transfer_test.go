@@ -149,20 +149,24 @@ func TestACopyHasTheHistoryOfTheNodeAndNoOther(t *testing.T) {
 func TestAnInterruptedCopyGoesOn(t *testing.T) {
 	w := newWorld(t)
 	w.fill()
+	const more = 4 * objectstore.MaxRequests // the copies in flight may succeed after an interrupt
+	for i := range more {
+		w.put(w.store, fmt.Sprintf("%s/more/%d", cluster.Hex(), i), 1)
+	}
 	for round := int64(1); ; round++ {
 		ctx, interrupt := context.WithCancel(t.Context())
 		report, err := w.copy(ctx, func(r Report) {
-			if r.Copied == 5 {
+			if r.Copied == 50 {
 				interrupt()
 			}
 		})
 		interrupt()
 		there := w.contents(w.far)
-		if _, found := there[cluster.Hex()+"/meta/ckpt/1.ckpt"]; found && len(there) < 33 {
+		if _, found := there[cluster.Hex()+"/meta/ckpt/1.ckpt"]; found && len(there) < 33+more {
 			t.Errorf("there is a checkpoint, and only %d objects", len(there))
 		}
 		if err == nil {
-			if round < 3 || report.Present < 5*(round-1) {
+			if round < 3 || report.Present < 50*(round-1) {
 				t.Errorf("it was done in round %d: %+v", round, report)
 			}
 			break
