@@ -79,12 +79,19 @@ func TestAReaderWithAStoredOffsetGetsAllNewRecordsAfterEachRestore(t *testing.T)
 func TestARestoreThatIsRepeatedOnNewDisksListsTheSameLoss(t *testing.T) {
 	run(t, 107, fewJournals, func(s *scenario) {
 		want := []firn.RestoreRange{{Start: s.withUnuploadedRecords(), End: 500}}
+		var first firn.RestoredPartition
 		for round := range 3 {
 			s.loseDisks()
-			report := try(s.tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t)
-			if lost := endOf(t, report, "events").Lost; !slices.Equal(lost, want) {
-				t.Errorf("restore %d lists %v as lost, want %v", round+1, lost, want)
+			s.sleep(time.Minute)
+			p := endOf(t, try(s.tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t), "events")
+			if !slices.Equal(p.Lost, want) {
+				t.Errorf("restore %d lists %v as lost, want %v", round+1, p.Lost, want)
 			}
+			if round == 0 {
+				first = p
+			}
+			expectEqual(t, "the last report", p.ReportedAt, first.ReportedAt)
+			expectEqual(t, "complete until", p.CompleteUntil, first.CompleteUntil)
 			s.start()
 		}
 	})

@@ -191,7 +191,7 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 		restored.Partitions = append(restored.Partitions, RestoredPartition{
 			Partition: int32(i), Start: p.ShownStart(), End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
 			Found: p.Found, Bytes: p.Bytes, LeaderEpoch: int32(p.LeaderEpoch), Damaged: damaged,
-			CompleteUntil: timeText(p.CompleteUntil), Lost: lost, ReportedAt: timeText(p.Watermark.ReportedAt),
+			CompleteUntil: timeText(p.CompleteUntil), Lost: lost, ReportedAt: timeText(p.LastReport().ReportedAt),
 			NextOffset: max(p.End, p.Ceiling),
 		})
 	}

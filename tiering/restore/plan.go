@@ -101,6 +101,8 @@ type Partition struct {
 	// ReplacedMargin is the largest margin of those successors.
 	Replaced       []Range
 	ReplacedMargin int64
+
+	ancestor *checkpoint.Partition // for LastReport, if a restore is repeated
 }
 
 // NextCeiling returns the ceiling after a loss of records, given the highest offset that is known otherwise, such as a

@@ -67,10 +67,24 @@ func (p *planner) repeatLosses(ctx context.Context) error {
 }
 
 func (p *Partition) repeatLoss(theirs *checkpoint.Partition) {
-	if len(p.Replaced) == 0 && p.End < p.PendingCeiling && p.Watermark.Offset <= p.PendingCeiling &&
-		p.Watermark != theirs.Watermark {
+	if len(p.Replaced) > 0 || p.End >= p.PendingCeiling || p.Watermark.Offset > p.PendingCeiling {
+		return
+	}
+	if p.Watermark != theirs.Watermark {
 		p.Replaced = appendUnrestored(nil, p.End, theirs.Ceiling, theirs.Watermark)
 	}
+	if last := p.ancestor; last == nil || last.End < last.Ceiling && last.Watermark.Offset <= last.Ceiling {
+		p.ancestor = theirs
+	}
+}
+
+// LastReport returns the last report of the cluster that wrote the partition's last records. The reports of a
+// successor that has written none say nothing about what was lost before it.
+func (p *Partition) LastReport() checkpoint.Watermark {
+	if p.ancestor != nil {
+		return p.ancestor.Watermark
+	}
+	return p.Watermark
 }
 
 // predecessor returns the one cluster that topics were restored from, or zero if there are none or several.

@@ -17,7 +17,7 @@ import (
 func (p *planner) findCompleteUntil() error {
 	return p.plan.raiseCompleteUntil(func(topic *Topic, index int) int64 {
 		partition := &topic.Partitions[index]
-		return max(partition.lastWrittenAt(), partition.completeBy(partition.Watermark))
+		return max(partition.lastWrittenAt(), partition.completeBy(partition.LastReport()))
 	})
 }
 
