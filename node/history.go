@@ -124,7 +124,7 @@ func tierConfig(c config.TierConfig, shape manifest.Shape) tiering.Config {
 	return tiering.Config{
 		TaskInterval: c.TaskInterval, Uploads: uploadLimits(c), UploadDeadline: c.UploadDeadline,
 		Reservation: c.Reservation, Grace: c.Grace, Checkpoints: checkpointsBeforeDeletion,
-		FetchConcurrency: c.FetchConcurrency, FetchQueue: c.FetchQueue, FetchMemoryBytes: c.FetchMemoryBytes,
+		FetchConcurrency: c.FetchConcurrency, FetchMemoryBytes: c.FetchMemoryBytes,
 		ReadAheadBytes: c.ReadAheadBytes, Shape: shape,
 	}
 }

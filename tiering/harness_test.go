@@ -85,8 +85,8 @@ func usual() setup {
 		config: tiering.Config{
 			TaskInterval: 30 * time.Second, Uploads: upload.Limits{Concurrency: 10},
 			UploadDeadline: time.Minute, Reservation: 5 * time.Minute,
-			Grace: 15 * time.Minute, FetchConcurrency: 10, FetchQueue: 100, FetchMemoryBytes: 128 << 20,
-			ReadAheadBytes: 32 << 20,
+			Grace: 15 * time.Minute, FetchMemoryBytes: 128 << 20,
+			ReadAheadBytes: -1,
 		},
 		topic: map[string]string{"remote.storage.enable": "true"},
 	}
@@ -435,7 +435,9 @@ func (b *broker) dropLocal() {
 
 // fetch reads as replica does: locally if it can.
 func (b *broker) fetch(ctx context.Context, req storage.RemoteReadRequest) (storage.RemoteReadResult, bool, error) {
-	found, err := b.log().Read(storage.ReadRequest(req))
+	found, err := b.log().Read(storage.ReadRequest{
+		Offset: req.Offset, MaxBytes: req.MaxBytes, AtLeastOne: req.AtLeastOne, UpTo: req.UpTo,
+	})
 	if errors.Is(err, storage.ErrNotLocal) {
 		result, err := b.fetchRemote(ctx, req)
 		return result, true, err

@@ -75,7 +75,7 @@ func New(options Options) *Manager {
 		MaxTopicSeries: options.MaxTopicSeries,
 		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Reads,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
-		Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue, Heavy: options.Heavy,
+		Concurrency: cfg.FetchConcurrency, Heavy: options.Heavy,
 		MemoryBytes: cfg.FetchMemoryBytes, ReadAheadBytes: cfg.ReadAheadBytes,
 	})
 	m.collector = gc.New(gc.Options{
@@ -100,7 +100,7 @@ func (m *Manager) Collect() { m.collector.Wake() }
 // manifestCacheBytes is for the manifests of a few thousand partitions that are read, and what of them is sealed.
 const manifestCacheBytes = 64 << 20
 
-// SetConcurrency changes how many requests of reads there are at a time.
+// SetConcurrency changes how many requests of reads there are at a time; 0 is no limit.
 func (m *Manager) SetConcurrency(reads int) { m.reader.SetConcurrency(reads) }
 
 // SetUploadLimits changes what uploads are held to.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -124,7 +125,7 @@ func (a *archive) replay(hours int64) (c cost, checksum uint32) {
 		cfg := usual().config
 		reader := fetch.New(fetch.Options{
 			Logger: slog.New(slog.DiscardHandler), Bucket: a.bucket, Metadata: a, Manifests: manifests,
-			Concurrency: cfg.FetchConcurrency, Queue: cfg.FetchQueue, MemoryBytes: cfg.FetchMemoryBytes,
+			Concurrency: cfg.FetchConcurrency, MemoryBytes: cfg.FetchMemoryBytes,
 			ReadAheadBytes: cfg.ReadAheadBytes,
 		})
 		var running sync.WaitGroup
@@ -132,6 +133,8 @@ func (a *archive) replay(hours int64) (c cost, checksum uint32) {
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
 		running.Go(func() { reader.Run(ctx) })
+		running.Go(func() { manifests.Run(ctx) })
+		synctest.Wait()
 		done := make(chan answer, 1)
 		for offset := int64(0); offset < hours; {
 			request := storage.RemoteReadRequest{Offset: offset, MaxBytes: 1 << 20, AtLeastOne: true, UpTo: hours}
@@ -212,4 +215,15 @@ func BenchmarkQuietReplay(b *testing.B) {
 			b.ReportMetric(0, "ns/op") // says nothing
 		})
 	}
+}
+
+func TestReadAheadCrossesTheObjectsOfAManifest(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const hours = 2500
+		c, _ := newArchive(t, hours, 1, 100).replay(hours)
+		// A request for each object, 64 at a time, takes 40 round trips.
+		if trips := c.took / roundTrip; c.requests > hours*1.02 || trips > 50 {
+			t.Errorf("%d objects took %d requests and %d round trips", hours, c.requests, trips)
+		}
+	})
 }

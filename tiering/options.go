@@ -89,10 +89,9 @@ type Config struct {
 	Reservation      time.Duration  // of an upload id; longer than UploadDeadline
 	Grace            time.Duration  // from the removal of an object's last reference to that of the object
 	Checkpoints      int            // that must be durable without an object before it goes
-	FetchConcurrency int            // requests to the bucket at a time, for reads
-	FetchQueue       int            // reads that may wait
+	FetchConcurrency int            // requests to the bucket at a time, for reads; 0 is no limit
 	FetchMemoryBytes int64          // what has been read and is kept, or is being read
-	ReadAheadBytes   int64          // ahead of one reader
+	ReadAheadBytes   int64          // ahead of one reader; if negative, only the memory limits it
 	Shape            manifest.Shape // of manifests; zero is manifest.DefaultShape
 }
 

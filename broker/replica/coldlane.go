@@ -164,7 +164,9 @@ func (j *coldJob) read() (storage.RemoteReadResult, error) {
 		return storage.RemoteReadResult{}, err
 	}
 	j.partition.manager.options.Heavy.Yield()
-	found, err := log.Read(storage.ReadRequest(j.request))
+	found, err := log.Read(storage.ReadRequest{
+		Offset: j.request.Offset, MaxBytes: j.request.MaxBytes, AtLeastOne: j.request.AtLeastOne, UpTo: j.request.UpTo,
+	})
 	if err != nil || found.Size == 0 {
 		return storage.RemoteReadResult{FirstOffset: found.FirstOffset, NextOffset: found.NextOffset}, err
 	}

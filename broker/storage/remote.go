@@ -11,6 +11,8 @@ type RemoteReadRequest struct {
 	AtLeastOne bool
 	// UpTo is exclusive: the high watermark or the last stable offset of the reader.
 	UpTo int64
+	// Consumer is a comparable value that identifies the reader. Consumers share the store and the memory equally.
+	Consumer any
 }
 
 // RemoteReadResult is what a remote read found: bytes in memory, or a range of a file, never both. They stay valid

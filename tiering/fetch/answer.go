@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/internal/watchdog"
 )
 
 // found is an answer.
@@ -21,53 +22,58 @@ type found struct {
 // takes it.
 const smallAnswer = 64 << 10
 
-// answer gives a range of the data to whoever sends it: a range of a file of the cache, a part of a chunk, which is
-// kept then, or a copy where it crosses chunks. Memory is held only as far as there is some, or for who has been
-// admitted.
-func (o *object) answer(
-	ctx context.Context, position, size int64, admitted bool,
-) (result found, kept *chunk, err error) {
-	if err := o.load(ctx, position, size); err != nil {
-		return result, nil, err
+// answer gives loaded batches to whoever sends them: a range of a file of the cache, a part of a chunk, which is kept
+// then, or a copy where they cross chunks. Memory is held only as far as there is some, or for who has been admitted.
+func (r *Reader) answer(parts []part, admitted bool) (result found, kept *chunk, err error) {
+	size := int64(0)
+	for _, p := range parts {
+		size += p.size()
 	}
+	o, position := parts[0].object, parts[0].first.position
 	in := o.chunk(o.index(position))
-	start := position - in.id.index*o.chunkBytes
+	start := position - in.position
 	switch {
+	case len(parts) > 1:
 	case start+size <= in.size && in.file != nil:
 		result.Region = vfs.NewRegion(in.file.File(), start, size, nil)
-		if err := o.reader.options.Heavy.Load(result.Region); err != nil {
+		if err := r.options.Heavy.Load(result.Region); err != nil {
 			return result, nil, fmt.Errorf("read the cache: %w", err)
 		}
-		result.Release = func() { o.reader.chunks.release(in) }
+		result.Release = func() { r.chunks.release(in) }
 		return result, in, nil
 	case start+size <= in.size && size > smallAnswer:
-		if !o.reader.chunks.answer(in, admitted) {
+		if !r.chunks.answer(in, admitted) {
 			return result, nil, errNotAdmitted
 		}
 		result.Data, result.inMemory = in.data[start:start+size:start+size], true
 		result.Release = func() {
-			o.reader.letGo(o.reader.chunks.sent(in))
-			o.reader.chunks.release(in)
+			r.letGo(r.chunks.sent(in))
+			r.chunks.release(in)
 		}
 		return result, in, nil
 	}
 	holds := min(size, maxChunkBytes) // a larger batch is alone in its answer
-	if !o.reader.hold(holds, admitted) {
+	if !r.hold(holds, admitted) {
 		return result, nil, errNotAdmitted
 	}
 	result.inMemory = true
-	data := o.reader.buffers.take(size)
+	data := r.buffers.take(size)
 	result.Data, result.Release = data, func() {
-		o.reader.buffers.give(data)
-		o.reader.letGo(holds)
+		r.buffers.give(data)
+		r.letGo(holds)
 	}
-	if err = o.copyInto(data, position); err != nil {
-		result.Release()
+	rest := data
+	for _, p := range parts {
+		if err := p.object.copyInto(rest[:p.size()], p.first.position); err != nil {
+			result.Release()
+			return result, nil, err
+		}
+		rest = rest[p.size():]
 	}
-	return result, nil, err
+	return result, nil, nil
 }
 
-// answersWait is how long a read waits for others' answers to be given back. A client that takes nothing loses its
+// answersWait is how long a read waits while no answer is given back. A client that takes nothing loses its
 // connection after half a minute; until then a client that asks once more is better off than one that hangs.
 const answersWait = 10 * time.Second
 
@@ -81,8 +87,14 @@ var errNotAdmitted = errors.New("responses have used up the memory for remote re
 // clients decide how long that is: so answers may hold as much again as the cache, and no more. Until it is known what
 // this one holds it counts as a chunk.
 func (r *Reader) admit(ctx context.Context) error {
-	waiting, cancel := context.WithTimeout(ctx, answersWait)
+	waiting, cancel := watchdog.WithTimeout(ctx, answersWait)
 	defer cancel()
+	seen := r.givenBack.Load()
+	defer watchdog.Poll(waiting, func() bool {
+		before := seen
+		seen = r.givenBack.Load()
+		return seen != before
+	})()
 	stop := context.AfterFunc(r.background(), cancel)
 	defer stop()
 	if r.answers.Acquire(waiting, maxChunkBytes) != nil {
@@ -110,4 +122,5 @@ func (r *Reader) hold(bytes int64, admitted bool) bool {
 func (r *Reader) letGo(bytes int64) {
 	r.metrics.held.Sub(float64(bytes))
 	r.answers.Release(bytes)
+	r.givenBack.Add(bytes)
 }

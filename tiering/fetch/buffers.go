@@ -13,6 +13,14 @@ type buffers struct {
 
 func isLent(size int64) bool { return size >= 4*bufferUnit && size <= maxChunkBytes }
 
+// capacityFor returns the memory that take uses for a size.
+func capacityFor(size int64) int64 {
+	if !isLent(size) {
+		return size + size/8 // the allocator's size classes
+	}
+	return (size + bufferUnit - 1) / bufferUnit * bufferUnit
+}
+
 // take returns memory with any content.
 func (b *buffers) take(size int64) []byte {
 	if !isLent(size) {

@@ -2,21 +2,25 @@ package fetch
 
 import (
 	"container/list"
-	"context"
-	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/cache"
-	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// maxChunkBytes is how much is read at once. Ranges of 4 MiB reach three quarters of a store's throughput, and a reader
-// of one record does not pay for much more than it wants.
-const maxChunkBytes = 4 << 20
+const (
+	// maxChunkBytes is how much is read at once. Ranges of 4 MiB reach three quarters of a store's throughput, and a
+	// reader of one record does not pay for much more than it wants.
+	maxChunkBytes = 4 << 20
+	// tailIndex is the index under which the tail of an object is kept like a chunk.
+	tailIndex = -1
+	// chunkOverhead is the memory of a chunk apart from its data: its structures, and those of a decoded tail.
+	chunkOverhead = 1536
+)
 
 // chunkBytesOf is the size of an object's chunks: whole numbers of what has a checksum.
 func chunkBytesOf(tail *segment.Tail) int64 {
@@ -31,68 +35,150 @@ type chunkID struct {
 
 func (id chunkID) cached() cache.ID { return cache.ID{Upload: id.upload, Index: id.index} }
 
-// chunk is a part of an object's data, in memory, in a file of the cache, or on its way.
+// chunk is a part of an object's data, or its tail. It is queued, being downloaded, in memory or in a file of the cache.
 type chunk struct {
-	id     chunkID
-	origin cache.Origin
+	id       chunkID
+	origin   cache.Origin
+	position int64 // in the data
+	cost     int64 // of memory
+	asked    time.Time
+	progress atomic.Int64 // when its download last advanced, as the time since asked
+	private  bool         // a copy that belongs to one read and is unknown to the cache
+
+	ready  chan struct{} // closed when the fields of this group are final
 	size   int64
-	asked  time.Time
-	ready  chan struct{} // closed when the next three are set
 	data   []byte
+	buffer []byte        // that data lies in
 	file   *cache.Handle // instead of data
+	tail   *segment.Tail // of a tail, and of the only chunk of a small object
 	err    error
 
 	// The fields below are guarded by chunks.mu.
 
-	place    *list.Element // in order of eviction; nil while it is on its way, when it has been evicted, and of a file
-	live     time.Time     // until then nothing takes its place
-	passed   bool          // its reader has all of it
-	ticket   *ticket       // while it is on its way
-	reserved bool          // its size counts
-	loaded   bool          // it is ready
-	ahead    bool          // it was read ahead, and nobody has asked for it yet
-	holders  int           // reads and answers
-	answers  int           // those of them that are answers in memory
+	source   *source       // until its download starts
+	list     *list.List    // the one queue or list that it is in, if any
+	place    *list.Element // in that list
+	owner    *flow         // is charged for it until it is idle
+	expires  time.Time     // when it becomes idle
+	arrived  time.Time
+	took     time.Duration // by its download
+	reserved bool          // its cost counts
+	loaded   bool
+	ahead    bool // it was read ahead, and nobody has asked for it yet
+	pinned   bool // a tail that counts in chunks.pinnedBytes
+	missed   bool // a consumer had to wait for it
+	urgent   bool // a look-up has asked for it
+	brief    bool // only look-ups use it, which do not come back
+	holders  int  // reads and answers
+	answers  int  // those of them that are answers in memory
 }
 
-// chunks is a bounded cache in memory, above the one on the disk. Memory is reserved before a download begins. Evicted
-// chunks that somebody still holds are the holder's memory; it ends with the answer they are part of.
+func (c *chunk) isTail() bool { return c.id.index == tailIndex }
+
+// moveTo appends a chunk to a list, or only removes it from its list if to is nil. It needs chunks.mu.
+func (c *chunk) moveTo(to *list.List) {
+	if c.list == to && to != nil {
+		to.MoveToBack(c.place)
+		return
+	}
+	if c.list != nil {
+		c.list.Remove(c.place)
+	}
+	if c.list, c.place = to, nil; to != nil {
+		c.place = to.PushBack(c)
+	}
+}
+
+// oldest returns the first chunk of a list, or nil.
+func oldest(chunks *list.List) *chunk {
+	if chunks.Len() == 0 {
+		return nil
+	}
+	return chunks.Front().Value.(*chunk)
+}
+
+// chunks is a bounded cache in memory, above the one on the disk. Memory is reserved before a download starts. An
+// evicted chunk that an answer still holds counts as the memory of that answer.
 type chunks struct {
 	reader *Reader
 	limit  int64 // bytes
 
-	mu         sync.Mutex // guards the fields below
-	known      map[chunkID]*chunk
-	used       *list.List    // loaded chunks: those that readers have passed first, then the least recently used
-	bytes      int64         // loaded or being downloaded
-	aheadBytes int64         // of chunks that were read ahead and that nobody has asked for yet
-	freed      chan struct{} // closed when something can be evicted sooner than was thought; nil while nobody waits
+	mu      sync.Mutex // guards the fields below
+	known   map[chunkID]*chunk
+	running list.List // being downloaded
+	early   list.List // read ahead and not asked for yet, by arrival
+	live    list.List // used a moment ago, by last use
+	idle    list.List // may be evicted, in this order
+	tails   list.List // by last use; a scan of data does not evict them
+
+	bytes        int64 // loaded or being downloaded
+	runningBytes int64
+	aheadBytes   int64 // queued, running or early, and not asked for yet
+	tailBytes    int64 // loaded
+	pinnedBytes  int64 // of tails that were downloaded for reads which are still in progress
+
+	flows     map[any]*flow // those that own chunks
+	active    []*flow       // those with queued or running downloads, in the order of their turns
+	timer     *time.Timer   // calls dispatch when a chunk becomes idle
+	succeeded time.Time     // when the last download arrived
+	stopped   bool
 }
 
 func (c *chunks) init(reader *Reader, limit int64) {
 	c.reader, c.limit = reader, limit
-	c.known, c.used = map[chunkID]*chunk{}, list.New()
+	c.known, c.flows = map[chunkID]*chunk{}, map[any]*flow{}
 }
 
-// acquire gives a chunk to somebody who waits for it until it is ready, and who releases it. The download begins at
-// once if nobody else has begun it.
+// acquire returns a chunk, which the caller waits for and releases. It queues the download if there is none.
 func (c *chunks) acquire(o *object, index int64) *chunk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wanted, found := c.known[chunkID{o.entry.UploadID, index}]
-	if found {
-		c.reader.metrics.hits.Inc()
-	} else {
-		wanted = c.load(o, index, true)
+	if !found {
+		wanted = newChunk(o, index)
+		wanted.brief = o.lookUp
+		c.known[wanted.id] = wanted
 	}
-	if wanted.ticket != nil {
-		c.reader.slots.urge(wanted.ticket)
+	c.take(o, wanted, found)
+	if !found && !wanted.isTail() {
+		if file := c.reader.options.Cache.Get(wanted.id.cached()); file != nil {
+			from := wanted.source
+			wanted.source = nil
+			c.reader.work.Go(func() { c.open(wanted, file, from, o.flow) })
+		}
 	}
-	c.take(wanted)
+	if wanted.source != nil || wanted.list == &c.running {
+		wanted.missed = wanted.missed || !o.lookUp
+	}
+	if wanted.source != nil {
+		c.demand(wanted, o.flow)
+	}
 	return wanted
 }
 
-// peek is acquire for somebody who does not wait: nil if the chunk is not there.
+func newChunk(o *object, index int64) *chunk {
+	next := &chunk{
+		id: chunkID{o.entry.UploadID, index}, asked: time.Now(), ready: make(chan struct{}),
+		origin: cache.Origin{Partition: o.partition, EndOffset: o.entry.EndOffset},
+		source: &source{remoteSegment: o.remoteSegment, tail: o.tail},
+	}
+	switch {
+	case index == tailIndex:
+		next.cost = int64(o.entry.TailBytes)
+	case o.tail == nil:
+		next.size, next.cost = o.entry.DataBytes, capacityFor(o.entry.UnpackedBytes())
+	default:
+		next.position, next.size = index*o.chunkBytes, o.chunkSize(index)
+		next.cost = capacityFor(next.size)
+	}
+	if index == 0 && isSmall(o.entry) {
+		next.cost += int64(o.entry.TailBytes)
+	}
+	next.cost += chunkOverhead
+	return next
+}
+
+// peek is acquire for a caller that does not wait. It returns nil if the chunk is not loaded.
 func (c *chunks) peek(o *object, index int64) *chunk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,30 +186,38 @@ func (c *chunks) peek(o *object, index int64) *chunk {
 	if !found || !known.loaded {
 		return nil
 	}
-	c.reader.metrics.hits.Inc()
-	c.take(known)
+	c.take(o, known, true)
 	return known
 }
 
 // take needs mu.
-func (c *chunks) take(wanted *chunk) {
-	if wanted.ahead {
-		wanted.ahead = false
-		c.aheadBytes -= wanted.size
-	}
-	wanted.live, wanted.passed = time.Now().Add(liveFor), false
-	if wanted.place != nil {
-		c.used.MoveToBack(wanted.place)
-	}
+func (c *chunks) take(o *object, wanted *chunk, hit bool) {
 	wanted.holders++
+	wanted.urgent = wanted.urgent || o.lookUp
+	wanted.brief = o.lookUp && (wanted.brief || wanted.list == &c.idle)
+	c.notAhead(wanted)
+	if hit && !wanted.isTail() {
+		c.reader.metrics.hits.Inc()
+	}
+	if wanted.loaded && wanted.list != nil {
+		if wanted.owner == nil && !wanted.isTail() {
+			c.own(wanted, o.flow)
+		}
+		c.place(wanted)
+	}
 }
 
 func (c *chunks) release(held *chunk) {
+	if held.private {
+		return
+	}
 	c.mu.Lock()
 	held.holders--
 	invariant.Check(held.holders >= 0, "chunk %d of upload %s is released more often than acquired",
 		held.id.index, held.id.upload)
-	c.recycle(held)
+	if held.holders == 0 {
+		c.unused(held)
+	}
 	idle := c.idleFile(held)
 	c.mu.Unlock()
 	if idle != nil {
@@ -131,11 +225,30 @@ func (c *chunks) release(held *chunk) {
 	}
 }
 
-// recycle gives back the memory of a chunk that is evicted, and that nobody holds; it needs mu.
+// unused is called when the last holder has released a chunk. It needs mu.
+func (c *chunks) unused(old *chunk) {
+	switch {
+	case old.ahead:
+	case old.source != nil: // nobody wants the queued download any more
+		c.forget(old)
+		c.dispatch()
+	case !old.loaded:
+	case old.list == nil:
+		c.recycle(old)
+	case old.isTail() && old.owner != nil:
+		c.disown(old)
+		c.dispatch()
+	case old.brief && old.list == &c.live:
+		c.retire(old)
+		c.dispatch()
+	}
+}
+
+// recycle gives back the memory of a chunk that is evicted, and that nobody holds. It needs mu.
 func (c *chunks) recycle(old *chunk) {
-	if old.loaded && old.place == nil && old.holders == 0 {
-		c.reader.buffers.give(old.data)
-		old.data = nil
+	if old.loaded && old.holders == 0 {
+		c.reader.buffers.give(old.buffer)
+		old.data, old.buffer = nil, nil
 	}
 }
 
@@ -175,195 +288,65 @@ func (c *chunks) sent(in *chunk) (bytes int64) {
 	return 0
 }
 
-// aheadShare is the part of the memory for what was read ahead and not asked for: more would evict itself.
-const aheadShare = 2
+// has reports whether a chunk is in memory or on its way.
+func (c *chunks) has(id chunkID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.known[id] != nil
+}
 
-// readAhead begins a download that nobody waits for yet, unless what has been read ahead and not asked for fills its
-// share of the memory. What is on the disk is near enough.
-func (c *chunks) readAhead(o *object, index int64) {
+// readAhead queues a download that nobody waits for yet. It returns false if the flow, or all flows together, have used
+// up their memory for that.
+func (c *chunks) readAhead(o *object, index int64, plan plan) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := chunkID{o.entry.UploadID, index}
-	if _, found := c.known[id]; found || c.reader.options.Cache.Has(id.cached()) {
-		return
+	if c.known[id] != nil || c.reader.options.Cache.Has(id.cached()) {
+		return true
 	}
-	size := o.chunkSize(index)
-	if c.aheadBytes+size > c.limit/aheadShare {
-		c.forgetAbandoned(time.Now())
+	next := newChunk(o, index)
+	c.expire(next.asked)
+	if f := c.flows[o.flow]; c.aheadBytes+next.cost > aheadLimit(c.limit) ||
+		f != nil && f.aheadBytes > 0 && f.aheadBytes+next.cost > plan.flowBytes {
+		return false
 	}
-	if c.aheadBytes+size > c.limit/aheadShare {
-		return
-	}
-	c.aheadBytes += size
-	c.load(o, index, false).ahead = true
+	c.known[id] = next
+	next.ahead, next.source.inHalves = true, plan.inHalves
+	c.own(next, o.flow)
+	c.enqueue(next, &next.owner.ahead)
+	return true
 }
 
-// forgetAbandoned evicts what was read ahead of readers that have not come. Others would not evict it: who goes on in
-// order takes the place of what he has passed, and has nothing read ahead as long as this counts. It needs mu.
-func (c *chunks) forgetAbandoned(now time.Time) {
-	for at := c.used.Front(); at != nil; {
-		old, following := at.Value.(*chunk), at.Next()
-		if old.ahead && !old.live.After(now) {
-			c.evict(old)
-		}
-		at = following
+// notAhead ends the time for which a chunk counts as read ahead. It needs mu.
+func (c *chunks) notAhead(wanted *chunk) {
+	if wanted.ahead && wanted.owner != nil {
+		c.aheadBytes -= wanted.cost
+		wanted.owner.aheadBytes -= wanted.cost
 	}
+	wanted.ahead = false
 }
 
-// load begins to bring in a chunk, from the disk if it is there; it needs mu.
-func (c *chunks) load(o *object, index int64, urgent bool) *chunk {
-	next := &chunk{
-		id: chunkID{o.entry.UploadID, index}, size: o.chunkSize(index), asked: time.Now(), ready: make(chan struct{}),
-		origin: cache.Origin{Partition: o.tail.Partition, EndOffset: o.entry.EndOffset},
+// forget removes a chunk from the cache, in whatever state it is. It needs mu.
+func (c *chunks) forget(gone *chunk) {
+	delete(c.known, gone.id)
+	gone.moveTo(nil)
+	c.disown(gone)
+	if gone.reserved {
+		gone.reserved = false
+		c.bytes -= gone.cost
+		c.reader.metrics.cached.Set(float64(c.bytes))
 	}
-	c.known[next.id] = next
-	if file := c.reader.options.Cache.Get(next.id.cached()); file != nil {
-		c.reader.work.Go(func() { c.open(o, next, file) })
-		return next
-	}
-	ticket := c.reader.slots.enter(urgent)
-	next.ticket = ticket
-	c.reader.work.Go(func() { c.fetch(o, next, ticket) })
-	return next
+	gone.source = nil
 }
 
-// open takes a chunk from the disk, or from the bucket if the file is no good.
-func (c *chunks) open(o *object, next *chunk, file *cache.Handle) {
-	if err := file.Open(); err != nil {
-		file.Release()
-		c.reader.options.Logger.Warn("dropping cache file", "err", err)
-		ticket := c.reader.slots.enter(true)
-		c.mu.Lock()
-		next.ticket = ticket
-		c.mu.Unlock()
-		c.fetch(o, next, ticket)
-		return
-	}
-	c.mu.Lock()
-	next.file, next.loaded = file, true
-	idle := c.idleFile(next) // whoever wanted it has left
-	c.mu.Unlock()
-	close(next.ready)
-	if idle != nil {
-		idle.Release()
-	}
-}
-
-// fetch downloads a chunk, and lets the disk have it, too, once it has been given to whoever waits.
-func (c *chunks) fetch(o *object, next *chunk, ticket *ticket) {
-	ctx, leave, err := c.reader.await(ticket)
-	if err != nil {
-		next.err = err
-		c.settle(next)
-		close(next.ready)
-		return
-	}
-	keep := c.reader.options.Cache.Reserve(next.id.cached(), next.size)
-	next.data, next.err = c.download(ctx, o, next)
-	c.settle(next)
-	leave() // only now: until it is settled, it cannot be evicted for the sake of the next one
-	data, failed := next.data, next.err != nil
-	close(next.ready)
-	if failed {
-		keep.Cancel()
-		return
-	}
-	if keep.Fill(data, next.origin) {
-		c.written(next)
-	}
-	c.release(next)
-}
-
-// written lets a chunk leave memory before all others: the disk has it.
-func (c *chunks) written(next *chunk) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.retire(next)
-}
-
-func (c *chunks) download(ctx context.Context, o *object, next *chunk) ([]byte, error) {
-	if err := c.reserve(ctx, next); err != nil {
-		return nil, err
-	}
-	data := c.reader.buffers.take(next.size)
-	position := next.id.index * o.chunkBytes
-	for attempt := 1; ; attempt++ {
-		c.reader.options.Heavy.Yield()
-		c.reader.metrics.gets.WithLabelValues("chunk").Inc()
-		err := c.reader.codec.Read(ctx, c.reader.options.Bucket, o.key, o.tail, position, data)
-		if err == nil {
-			return data, nil
-		}
-		if !segment.IsCorrupt(err) {
-			return nil, fmt.Errorf("chunk %d of %s: %w", next.id.index, o.key, err)
-		}
-		if attempt == maxVerifyAttempts {
-			c.reader.metrics.corrupt.Inc()
-			return nil, fmt.Errorf("chunk %d of %s: %w", next.id.index, o.key, err)
-		}
-	}
-}
-
-// maxVerifyAttempts is how often a chunk is read that does not fit its checksums: what was damaged on the way comes
-// right the second time, what is damaged in the bucket does not.
-const maxVerifyAttempts = 2
-
-// evict needs mu.
+// evict removes a loaded chunk. It needs mu.
 func (c *chunks) evict(old *chunk) {
-	c.used.Remove(old.place)
-	old.place = nil
-	delete(c.known, old.id)
-	c.bytes -= old.size
-	c.recycle(old)
-	if old.ahead {
-		old.ahead = false
-		c.aheadBytes -= old.size
+	if old.isTail() {
+		c.tailBytes -= old.cost
+	} else if old.ahead {
 		c.reader.metrics.wasted.Inc()
 	}
-}
-
-// settle takes in what has arrived, or forgets what has failed so that the next reader tries again.
-func (c *chunks) settle(arrived *chunk) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	arrived.ticket = nil
-	if arrived.err == nil {
-		arrived.loaded = true
-		arrived.holders++ // until the disk has it
-		arrived.place = c.used.PushBack(arrived)
-		switch {
-		case arrived.passed:
-			c.retire(arrived)
-		case arrived.ahead:
-			arrived.live = time.Now().Add(aheadFor)
-		default:
-			arrived.live = time.Now().Add(liveFor)
-		}
-		return
-	}
-	c.forget(arrived)
-	if arrived.reserved {
-		c.bytes -= arrived.size
-		c.reader.metrics.cached.Set(float64(c.bytes))
-		c.notify()
-	}
-}
-
-// forget takes what has not arrived out of the books; it needs mu.
-func (c *chunks) forget(gone *chunk) {
-	if c.known[gone.id] == gone {
-		delete(c.known, gone.id)
-	}
-	if gone.ahead {
-		gone.ahead = false
-		c.aheadBytes -= gone.size
-	}
-}
-
-// wait waits until a chunk is there.
-func (c *chunk) wait(ctx context.Context) error {
-	if err := objectstore.Await(ctx, c.ready, c.asked); err != nil {
-		return err
-	}
-	return c.err
+	c.forget(old)
+	old.ahead = false
+	c.recycle(old)
 }

@@ -33,7 +33,7 @@ func TestManyReadersOfAChunkShareOneRequest(t *testing.T) {
 			})
 		}
 		wait.Wait()
-		if got := r.requests(); !slices.Equal(got, []string{"0 tail", "0 chunk 0"}) {
+		if got := r.requests(); !slices.Equal(got, []string{"0 chunk 0"}) {
 			t.Errorf("%q", got)
 		}
 		if r.listed != 1 {
@@ -67,7 +67,7 @@ func TestMemoryIsBounded(t *testing.T) {
 					reader.chunks.mu.Lock()
 					bytes, ahead := reader.chunks.bytes, reader.chunks.aheadBytes
 					reader.chunks.mu.Unlock()
-					if bytes > limit*7/8 || ahead > limit/2 {
+					if bytes > limit || ahead > aheadLimit(limit) {
 						t.Errorf("%d bytes of chunks, %d of them read ahead", bytes, ahead)
 					}
 					result.Release()
@@ -80,7 +80,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		defer reader.chunks.mu.Unlock()
 		var sum int64
 		for _, known := range reader.chunks.known {
-			sum += known.size
+			sum += known.cost
 		}
 		if sum != reader.chunks.bytes {
 			t.Errorf("%d bytes are in the books, %d in the cache", reader.chunks.bytes, sum)

@@ -19,12 +19,11 @@ func (r *Reader) Drop(objects map[cache.Object]struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, known := range c.known {
-		if _, found := objects[known.object()]; found && known.place != nil && known.holders == 0 {
+		if _, found := objects[known.object()]; found && known.loaded && known.list != nil && known.holders == 0 {
 			c.evict(known)
-			c.notify()
 		}
 	}
-	r.metrics.cached.Set(float64(c.bytes))
+	c.dispatch()
 }
 
 func (c *chunk) object() cache.Object { return cache.Object{Upload: c.id.upload, Origin: c.origin} }

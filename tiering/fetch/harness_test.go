@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -240,7 +241,7 @@ func (r *remote) newReader(change ...func(*Options)) *Reader {
 			}
 			return r.local, nil
 		},
-		Concurrency: 10, Queue: 100, MemoryBytes: 128 * mib, ReadAheadBytes: 32 * mib,
+		Concurrency: 10, MemoryBytes: 128 * mib, ReadAheadBytes: 32 * mib,
 	}
 	for _, fn := range change {
 		fn(&options)
@@ -294,8 +295,11 @@ func (r *remote) read(reader *Reader, offset int64, maxBytes int) (storage.Remot
 func (r *remote) tail(reader *Reader, index int) {
 	r.t.Helper()
 	key := segment.KeyOf(cluster, tp, r.entries[index]).String()
-	_, err := reader.tails.get(context.Background(), key, r.entries[index])
-	must(r.t, err)
+	o := reader.newObject(context.Background(), remoteSegment{entry: r.entries[index], key: key})
+	tail := reader.chunks.acquire(o, tailIndex)
+	must(r.t, reader.chunks.wait(context.Background(), tail))
+	reader.chunks.release(tail)
+	synctest.Wait()
 }
 
 // localLog makes a local log whose first local offset is start, with two records.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -13,12 +14,22 @@ import (
 
 // remoteSegment is a segment object with its key.
 type remoteSegment struct {
-	entry command.SegmentEntry
-	key   string
+	entry     command.SegmentEntry
+	key       string
+	partition kafka.TopicIDPartition
 }
 
 func segmentOf(tree *manifest.Tree, entry command.SegmentEntry) remoteSegment {
-	return remoteSegment{entry: entry, key: tree.Key(entry).String()}
+	key := tree.Key(entry)
+	return remoteSegment{entry: entry, key: key.String(), partition: key.Partition}
+}
+
+// segmentsInMemory is Tree.Segments without waiting. A manifest object that is not in memory ends the sequence with an
+// error, and is loaded in the background.
+func segmentsInMemory(ctx context.Context, tree *manifest.Tree, from, to int64) iter.Seq2[command.SegmentEntry, error] {
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	return tree.Segments(ended, from, to)
 }
 
 // withTree calls use with the manifest. If that misses an object, the manifest is read once more: retention may have

@@ -1,20 +1,22 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/cache"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
 // object is a segment object as one read sees it. It holds the chunks it has touched until close.
 type object struct {
+	remoteSegment
 	reader     *Reader
-	entry      command.SegmentEntry
-	key        string
+	flow       any
+	lookUp     bool // it reads for a look-up, and not for a consumer
 	tail       *segment.Tail
 	chunkBytes int64
 	held       []*chunk
@@ -23,14 +25,56 @@ type object struct {
 	windowAt int64
 }
 
+func (r *Reader) newObject(ctx context.Context, in remoteSegment) *object {
+	return &object{remoteSegment: in, reader: r, flow: objectstore.FlowOf(ctx)}
+}
+
+// open opens an object for a look-up. Its downloads go first, and its chunks may be evicted as soon as it is closed.
 func (r *Reader) open(ctx context.Context, in remoteSegment) (*object, error) {
-	o := &object{reader: r, entry: in.entry, key: in.key}
-	var err error
-	if o.tail, err = r.tails.get(ctx, o.key, o.entry); err != nil {
-		return nil, err
+	o := r.newObject(ctx, in)
+	o.lookUp = true
+	return o, o.open(ctx)
+}
+
+// open waits for the tail. That of a small object arrives with its data. After an error the object is closed.
+func (o *object) open(ctx context.Context) error {
+	chunks := &o.reader.chunks
+	if o.openInMemory() {
+		return nil
+	}
+	index := int64(tailIndex)
+	if isSmall(o.entry) && !chunks.has(chunkID{o.entry.UploadID, tailIndex}) &&
+		!o.reader.options.Cache.Has(chunkID{o.entry.UploadID, 0}.cached()) && !o.holds(0) {
+		index = 0
+	}
+	for ; o.tail == nil; index = tailIndex { // a chunk that comes from the disk after all has no tail
+		wanted := chunks.acquire(o, index)
+		o.held = append(o.held, wanted)
+		if err := chunks.wait(ctx, wanted); err != nil {
+			o.close(nil)
+			return err
+		}
+		o.tail = wanted.tail
 	}
 	o.chunkBytes = chunkBytesOf(o.tail)
-	return o, nil
+	return nil
+}
+
+// openInMemory opens a small object whose data is in memory, and reports whether it is one.
+func (o *object) openInMemory() bool {
+	if !isSmall(o.entry) {
+		return false
+	}
+	whole := o.reader.chunks.peek(o, 0)
+	if whole == nil {
+		return false
+	}
+	o.held = append(o.held, whole)
+	if whole.tail == nil || whole.size < o.entry.DataBytes {
+		return false
+	}
+	o.tail, o.chunkBytes = whole.tail, chunkBytesOf(whole.tail)
+	return true
 }
 
 // close gives back all chunks but one, which the caller has taken over.
@@ -86,25 +130,46 @@ func (o *object) load(ctx context.Context, position, size int64) error {
 			o.held = append(o.held, o.reader.chunks.acquire(o, index))
 		}
 	}
-	for index := first; index < last; index++ { // from here on the reader is in the last one
-		o.reader.chunks.pass(o.chunk(index))
-	}
-	for _, held := range o.held {
-		if held.id.index < first || held.id.index > last {
-			continue
+	for index := first; index <= last; index++ {
+		wanted := o.chunk(index)
+		if !wanted.isReady() {
+			o.leaveBehind(position, index)
 		}
-		if err := held.wait(ctx); err != nil {
+		if err := o.reader.chunks.wait(ctx, wanted); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// leaveBehind releases the chunks before an index, and keeps a copy of their data from a position on. A read that waits
+// thus holds a part of one batch, and no chunk whose memory the next download may need.
+func (o *object) leaveBehind(position, index int64) {
+	if !o.lookUp {
+		o.reader.chunks.pass(o, index*o.chunkBytes)
+	}
+	kept := o.held[:0]
+	for _, held := range o.held {
+		if held.isTail() || held.private || held.id.index >= index || !held.isReady() || held.data == nil {
+			kept = append(kept, held)
+			continue
+		}
+		if start := max(position-held.position, 0); start < held.size {
+			kept = append(kept, &chunk{
+				id: held.id, position: held.position + start, size: held.size - start, ready: held.ready, private: true,
+				data: bytes.Clone(held.data[start:]),
+			})
+		}
+		o.reader.chunks.release(held)
+	}
+	o.held = kept
+}
+
 // copyInto copies a range of the data that is loaded.
 func (o *object) copyInto(data []byte, position int64) error {
 	for len(data) > 0 {
 		part := o.chunk(o.index(position))
-		start := position - part.id.index*o.chunkBytes
+		start := position - part.position
 		step := data[:o.reader.options.Heavy.Step(min(len(data), int(part.size-start)))]
 		if part.file == nil {
 			copy(step, part.data[start:])
@@ -130,7 +195,7 @@ func (o *object) bytes(ctx context.Context, position, size int64) ([]byte, error
 		return nil, err
 	}
 	first := o.chunk(o.index(position))
-	if start := position - first.id.index*o.chunkBytes; first.file == nil && start+size <= first.size {
+	if start := position - first.position; first.file == nil && start+size <= first.size {
 		return first.data[start : start+size : start+size], nil
 	}
 	data := make([]byte, size)
@@ -142,11 +207,16 @@ const windowBytes = 4 << 10
 
 // headerBytes gives the header at a position. Those in a file are read several at a time.
 func (o *object) headerBytes(ctx context.Context, position int64) ([]byte, error) {
+	if part := o.chunk(o.index(position)); part != nil && part.isReady() && part.err == nil {
+		if start := position - part.position; start >= 0 && start+record.HeaderSize <= int64(len(part.data)) {
+			return part.data[start : start+record.HeaderSize : start+record.HeaderSize], nil
+		}
+	}
 	if err := o.load(ctx, position, record.HeaderSize); err != nil {
 		return nil, err
 	}
 	part := o.chunk(o.index(position))
-	start := position - part.id.index*o.chunkBytes
+	start := position - part.position
 	if part.file == nil || start+record.HeaderSize > part.size {
 		return o.bytes(ctx, position, record.HeaderSize)
 	}
@@ -165,7 +235,7 @@ func (o *object) headerBytes(ctx context.Context, position int64) ([]byte, error
 type batchAt struct {
 	position int64
 	size     int64
-	header   record.Batch // the header only
+	header   record.Batch // the header only; valid until the object loads a later range
 }
 
 func (b batchAt) end() int64 { return b.position + b.size }

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -69,13 +70,14 @@ type segmentAt struct {
 func (r *Reader) readSegment(
 	ctx context.Context, at segmentAt, offset int64, req storage.RemoteReadRequest, admitted bool,
 ) (found, error) {
-	o, err := r.open(ctx, segmentOf(at.tree, at.entry))
-	if err != nil {
+	o := r.newObject(ctx, segmentOf(at.tree, at.entry))
+	if err := o.open(ctx); err != nil {
 		return found{}, err
 	}
 	var kept *chunk
 	defer func() { o.close(kept) }()
-	first, err := o.seek(ctx, r.position(at.tp, o, offset), offset)
+	s, known := r.streams.find(at.tp, req.Offset)
+	first, err := o.seek(ctx, o.position(s, offset), offset)
 	if lost, has := o.tail.FirstLost(offset, req.UpTo); has {
 		if errors.Is(err, errHole) || err == nil && first.header.BaseOffset() > lost.BaseOffset {
 			err = &segment.LostError{Lost: lost}
@@ -92,26 +94,43 @@ func (r *Reader) readSegment(
 	if err != nil {
 		return found{}, err
 	}
-	result, in, err := o.answer(ctx, first.position, last.end()-first.position, admitted)
+	parts := []part{{object: o, first: first, last: last}}
+	if known && (s.next == req.Offset || s.window > 0) {
+		parts = r.join(ctx, at, parts, req)
+	}
+	defer func() {
+		for _, joined := range parts[1:] {
+			joined.object.close(nil)
+		}
+	}()
+	result, kept, err := r.answer(parts, admitted)
 	if err != nil {
 		return found{}, err
 	}
-	kept = in
-	result.FirstOffset, result.NextOffset = first.header.BaseOffset(), last.header.NextOffset()
+	final := parts[len(parts)-1]
+	result.FirstOffset, result.NextOffset = first.header.BaseOffset(), final.last.header.NextOffset()
 	for _, transaction := range o.tail.Aborted(offset, result.NextOffset) {
 		result.Aborted = append(result.Aborted, storage.AbortedTransaction(transaction))
 	}
-	r.readOn(at, o, answered{
-		offset: req.Offset, next: result.NextOffset, begin: first.position, end: last.end(),
-	})
+	got := answered{offset: req.Offset, next: result.NextOffset, begin: first.position, end: final.last.end()}
+	p := r.chunks.pass(o, last.end())
+	for _, joined := range parts[1:] {
+		r.chunks.pass(joined.object, joined.last.end())
+		got.begin = -1
+	}
+	r.readOn(ctx, at, final.object, got, p)
 	return result, nil
 }
 
 // position is where to look for an offset. The index leads to the batch before it, or farther, which may lie in a chunk
-// that a reader in order has done with: for him it is known where he is.
-func (r *Reader) position(tp kafka.TopicIDPartition, o *object, offset int64) int64 {
-	if position, known := r.ahead.position(tp, o.entry.UploadID, offset); known {
-		return position
+// that a sequential reader has passed. Its stream knows the exact position.
+func (o *object) position(s stream, offset int64) int64 {
+	switch {
+	case s.at.upload != o.entry.UploadID:
+	case s.next == offset:
+		return s.end
+	case s.last == offset && s.begin >= 0:
+		return s.begin
 	}
 	return o.tail.Position(offset)
 }
@@ -124,6 +143,7 @@ func (o *object) seek(ctx context.Context, position, offset int64) (batchAt, err
 			return at, err
 		}
 		if at.header.NextOffset() > offset {
+			at.header = bytes.Clone(at.header) // loading the rest of the batch may release its chunk
 			return at, nil
 		}
 		position = at.end()

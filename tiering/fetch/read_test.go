@@ -61,11 +61,11 @@ func TestAReaderThatGoesOnInOrderIsReadAheadOf(t *testing.T) {
 			result.Release()
 		}
 		want := []string{
-			"0/0",                         // a first read may be the only one
-			"0/0 0/1",                     // going on in it: one chunk ahead
-			"0/0 0/1 0/2 0/3",             // two chunks ahead in the next one
-			"0/0 0/1 0/2 0/3 0/4 0/5 0/6", // four
-			"0/0 0/1 0/2 0/3 0/4 0/5 0/6 0/7",
+			"0/0",         // a first read may be the only one
+			"0/0 0/1",     // going on in it: one chunk ahead
+			"0/0 0/1 0/2", // that is enough for a reader that never waits
+			"0/0 0/1 0/2 0/3",
+			"0/0 0/1 0/2 0/3 0/4",
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%q", got)
@@ -139,7 +139,7 @@ func TestHeldDataOutlivesItsChunk(t *testing.T) {
 			must(t, err)
 			result.Release()
 		}
-		if reader.chunks.peek(&object{reader: reader, entry: r.entries[0]}, 0) != nil {
+		if reader.chunks.peek(&object{reader: reader, remoteSegment: remoteSegment{entry: r.entries[0]}}, 0) != nil {
 			t.Error("the first chunk is still there")
 		}
 		if checksum(first.Data) != before || !bytes.HasPrefix(r.data[0], first.Data) {
@@ -242,36 +242,8 @@ func TestTI23WhoLeavesIsNoErrorAndTheDownloadIsKept(t *testing.T) {
 		if errs := r.metric("kafka_server_brokertopicmetrics_remotefetcherrors_total"); errs != 0 {
 			t.Errorf("%v errors", errs)
 		}
-		if got := r.requests(); !slices.Equal(got, []string{"0 tail", "0 chunk 0"}) {
+		if got := r.requests(); !slices.Equal(got, []string{"0 chunk 0"}) {
 			t.Errorf("%q", got)
-		}
-	})
-}
-
-func TestTooManyReadsAreRefusedAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRemote(t)
-		r.bigSegment(1)
-		r.delay = time.Second
-		reader := r.reader(func(o *Options) { o.Concurrency, o.Queue = 1, 2 })
-		req := storage.RemoteReadRequest{Offset: 0, MaxBytes: mib, AtLeastOne: true, UpTo: 10}
-		var answers []<-chan answer
-		for range 5 {
-			answers = append(answers, startRead(context.Background(), reader, req))
-		}
-		refused := 0
-		for _, done := range answers {
-			if got := <-done; got.err != nil {
-				refused++
-				if code := kafka.CodeOf(got.err); !code.Retriable() || code == kafka.OffsetOutOfRange {
-					t.Errorf("%v", got.err)
-				}
-			} else {
-				got.result.Release()
-			}
-		}
-		if refused != 2 {
-			t.Errorf("%d of 5 reads were refused", refused)
 		}
 	})
 }
@@ -416,7 +388,7 @@ func TestAnOutageIsRetriable(t *testing.T) {
 		if _, err := r.read(reader, 0, 1); kafka.CodeOf(err) != kafka.KafkaStorageError {
 			t.Errorf("%v", err)
 		}
-		if reader.chunks.bytes != 0 || len(reader.chunks.known) != 0 {
+		if synctest.Wait(); reader.chunks.bytes != reader.chunks.tailBytes || len(reader.chunks.known) != 1 {
 			t.Errorf("a failed download leaves %d bytes in the books", reader.chunks.bytes)
 		}
 		r.refuse = nil
@@ -432,12 +404,12 @@ func TestTailsAreBounded(t *testing.T) {
 		for i := range int64(20) {
 			r.add(0, batchOf(1, 1000, i))
 		}
-		reader := r.reader(func(o *Options) { o.MemoryBytes = 8 * 5 * int64(r.entries[19].TailBytes) })
+		reader := r.reader(func(o *Options) { o.MemoryBytes = 8 * 5 * int64(r.entries[19].TailBytes+chunkOverhead) })
 		for i := range 20 {
 			r.tail(reader, i)
 		}
-		if len(reader.tails.known) != 5 || reader.tails.used.Len() != 5 || reader.tails.bytes > reader.tails.limit {
-			t.Errorf("%d tails, %d bytes", len(reader.tails.known), reader.tails.bytes)
+		if c := &reader.chunks; len(c.known) != 5 || c.tails.Len() != 5 || c.bytes > c.limit/tailShare {
+			t.Errorf("%d tails, %d bytes", len(c.known), c.bytes)
 		}
 		r.requests()
 		r.tail(reader, 15) // the oldest that is there, and now the newest
@@ -469,7 +441,7 @@ func TestTI10OnlySegmentsThatAreReadAreLookedInto(t *testing.T) {
 				result.Release()
 			}
 		}
-		if got := r.requests(); !slices.Equal(got, []string{"25 tail", "25 chunk 0"}) {
+		if got := r.requests(); !slices.Equal(got, []string{"25 chunk 0"}) {
 			t.Errorf("%q", got)
 		}
 	})

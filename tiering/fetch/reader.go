@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,10 +17,10 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -42,10 +43,9 @@ type Options struct {
 	// Heavy paces what is checked, copied and read from the disk. It may be nil.
 	Heavy *heavy.Budget
 
-	Concurrency    int   // requests to the bucket at a time
-	Queue          int   // reads that may be under way beyond that
+	Concurrency    int   // requests to the bucket at a time; 0 leaves that to the store's scheduler
 	MemoryBytes    int64 // chunks and tails that are kept or on their way
-	ReadAheadBytes int64 // ahead of one reader
+	ReadAheadBytes int64 // ahead of one reader; if negative, only the memory limits it
 
 	// MaxTopicSeries is the number of topics above which the series of single ones are left out of the metrics.
 	MaxTopicSeries int
@@ -54,60 +54,41 @@ type Options struct {
 // Reader reads the remote part of logs. Its methods may be called concurrently. Requests that come before Run wait for
 // it, because a node's listeners may open first; those that come after it are refused.
 type Reader struct {
-	options Options
-	metrics metrics
-	codec   *segment.Codec
-	tails   tails
-	chunks  chunks
-	ahead   readAhead
-	buffers buffers
-	slots   *slots
-	answers *semaphore.Weighted // bytes of reads under way, and of answers that have not been given back
-	// mostSlots: what is being downloaded cannot be evicted, so no more may be than there is room for.
-	mostSlots int
+	options   Options
+	metrics   metrics
+	bucket    *limitedBucket
+	codec     *segment.Codec
+	chunks    chunks
+	streams   streams
+	buffers   buffers
+	answers   *semaphore.Weighted // bytes of reads under way, and of answers that have not been given back
+	givenBack atomic.Int64        // bytes of all answers so far
 	lookup    record.Lookup
 	work      sync.WaitGroup // requests, downloads and look-ups under way
 	warnings  limit.Log
 	begun     chan struct{} // closed by Run
 
-	mu      sync.Mutex      // guards the fields below
-	base    context.Context // Run's; nil while it does not run
-	ended   bool            // Run takes no more requests
-	pending int             // requests under way
-	// concurrency is how many requests run at a time, if there is memory for them.
-	concurrency int
+	mu    sync.Mutex      // guards the fields below
+	base  context.Context // Run's; nil while it does not run
+	ended bool            // Run takes no more requests
 }
 
 // New makes a reader.
 func New(options Options) *Reader {
-	options.Bucket = &archivedObjects{bucket: options.Bucket}
 	r := &Reader{
 		options: options, metrics: newMetrics(options.Registerer, options.MaxTopicSeries),
-		concurrency: max(options.Concurrency, 1), begun: make(chan struct{}),
-		warnings: limit.Log{Lines: 1, Interval: warnEvery}, codec: segment.NewCodec(options.Heavy),
+		bucket: newLimitedBucket(&archivedObjects{bucket: options.Bucket}, options.Concurrency),
+		begun:  make(chan struct{}), warnings: limit.Log{Lines: 1, Interval: warnEvery},
+		codec:   segment.NewCodec(options.Heavy),
+		answers: semaphore.NewWeighted(max(options.MemoryBytes, maxChunkBytes)),
 	}
-	tailBytes := options.MemoryBytes / tailShare
-	chunkBytes := options.MemoryBytes - tailBytes
-	r.tails.init(r, tailBytes)
-	r.chunks.init(r, chunkBytes)
-	r.ahead.init(options.ReadAheadBytes, chunkBytes/aheadShare)
-	r.mostSlots = int(max(chunkBytes/maxChunkBytes, 1))
-	r.slots = newSlots(min(r.concurrency, r.mostSlots))
-	r.answers = semaphore.NewWeighted(max(options.MemoryBytes, maxChunkBytes))
+	r.chunks.init(r, options.MemoryBytes)
+	r.streams.init(options.ReadAheadBytes, aheadLimit(options.MemoryBytes))
 	return r
 }
 
-// SetConcurrency changes how many requests the bucket gets at a time. Those under way go on.
-func (r *Reader) SetConcurrency(requests int) {
-	r.mu.Lock()
-	r.concurrency = max(requests, 1)
-	r.mu.Unlock()
-	r.slots.setCount(min(max(requests, 1), r.mostSlots))
-}
-
-// tailShare is the part of the memory that is for tails: one in eight. The tail of a segment of 1 GiB with dense
-// indexes has a few MiB, that of a usual one some hundred KiB.
-const tailShare = 8
+// SetConcurrency changes Options.Concurrency. Requests in flight continue.
+func (r *Reader) SetConcurrency(requests int) { r.bucket.setLimit(requests) }
 
 // Run answers requests until ctx ends, and then waits for what is under way. It is called once.
 func (r *Reader) Run(ctx context.Context) {
@@ -119,25 +100,20 @@ func (r *Reader) Run(ctx context.Context) {
 	r.mu.Lock()
 	r.base, r.ended = nil, true
 	r.mu.Unlock()
+	r.chunks.stop()
 	r.work.Wait()
 }
 
-var (
-	errStopped = fmt.Errorf("the broker is shutting down and no longer serves remote reads: %w", kafka.KafkaStorageError)
-	errTooMany = fmt.Errorf("too many remote reads are queued: %w", kafka.KafkaStorageError)
-)
+var errStopped = fmt.Errorf("the broker is shutting down and no longer serves remote reads: %w",
+	kafka.KafkaStorageError)
 
 // enter lets a request in, or says why not. Who was let in leaves.
 func (r *Reader) enter() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case r.ended:
+	if r.ended {
 		return errStopped
-	case r.pending >= r.concurrency+r.options.Queue:
-		return errTooMany
 	}
-	r.pending++
 	r.metrics.queued.Inc()
 	r.work.Add(1)
 	return nil
@@ -154,9 +130,6 @@ func (r *Reader) awaitRun(ctx context.Context) error {
 }
 
 func (r *Reader) leave() {
-	r.mu.Lock()
-	r.pending--
-	r.mu.Unlock()
 	r.metrics.queued.Dec()
 	r.work.Done()
 }
@@ -174,24 +147,9 @@ func (r *Reader) background() context.Context {
 	return r.base
 }
 
-// await waits for a slot and gives the context of the download that it is for.
-func (r *Reader) await(t *ticket) (ctx context.Context, leave func(), err error) {
-	base := r.background()
-	select {
-	case <-t.granted:
-	case <-base.Done():
-		r.slots.withdraw(t)
-		return nil, nil, errStopped
-	}
-	ctx, cancel := watchdog.WithTimeout(base, downloadDeadline)
-	return ctx, func() { cancel(); r.slots.leave() }, nil
-}
-
-// downloadDeadline ends a download that makes no progress, with all its retries: then the next reader tries anew.
-const downloadDeadline = time.Minute
-
 // StartRead begins a read and returns at once. done is called exactly once: from a goroutine of the reader's, or at
-// once if the read is refused. When ctx ends the read is given up; what it has asked the bucket for still arrives.
+// once if the reader has stopped. When ctx ends the read is given up, with its queued downloads; those that have started
+// still arrive.
 func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 	done func(storage.RemoteReadResult, error),
 ) {
@@ -208,6 +166,9 @@ func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req s
 		r.options.Heavy.Yield()
 		topic := r.topicName(tp)
 		r.metrics.requests.WithLabelValues(topic).Inc()
+		if req.Consumer != nil {
+			ctx = objectstore.WithFlow(ctx, req.Consumer)
+		}
 		result, err := r.readHeld(ctx, tp, req)
 		if err != nil {
 			err = r.judge(ctx, topic, fmt.Errorf("read %s from offset %d: %w", tp, req.Offset, err))

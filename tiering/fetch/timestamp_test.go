@@ -31,9 +31,9 @@ func TestTI07ALookUpByTimeReadsOneSegmentAtMost(t *testing.T) {
 			requests  []string
 		}{
 			{39_991, -1, nil},
-			{20_000, 2000, []string{"2000 tail", "2000 chunk 0"}},
+			{20_000, 2000, []string{"2000 chunk 0"}},
 			{19_991, 2000, nil}, // between two records
-			{0, 0, []string{"0 tail", "0 chunk 0"}},
+			{0, 0, []string{"0 chunk 0"}},
 		} {
 			found, ok, err := reader.OffsetForTimestamp(context.Background(), tp, c.timestamp)
 			must(t, err)
@@ -106,7 +106,7 @@ func TestTI26ColdReadsRunBesideEachOther(t *testing.T) {
 			})
 		}
 		wait.Wait()
-		if took := time.Since(begun); took > 1100*time.Millisecond { // 100 requests, ten at a time
+		if took := time.Since(begun); took > 600*time.Millisecond { // 50 requests, ten at a time
 			t.Errorf("fifty reads take %v", took)
 		}
 		if r.mostGet != 10 {
@@ -171,66 +171,5 @@ func TestAReaderThatHasStoppedRefuses(t *testing.T) {
 	got := <-startRead(context.Background(), reader, storage.RemoteReadRequest{UpTo: 1})
 	if kafka.CodeOf(got.err) != kafka.KafkaStorageError {
 		t.Errorf("%v", got.err)
-	}
-}
-
-func TestSlots(t *testing.T) {
-	called := func(tickets ...*ticket) (which []bool) {
-		for _, ticket := range tickets {
-			select {
-			case <-ticket.granted:
-				which = append(which, true)
-			default:
-				which = append(which, false)
-			}
-		}
-		return which
-	}
-	s := newSlots(1)
-	running, ahead, later, urgent := s.enter(false), s.enter(false), s.enter(false), s.enter(true)
-	gone := s.enter(true)
-	s.urge(later)
-	s.withdraw(gone)
-	steps := [][]bool{
-		{true, false, false, false}, {true, false, false, true}, {true, false, true, true}, {true, true, true, true},
-	}
-	for i, want := range steps {
-		if got := called(running, ahead, later, urgent); !slices.Equal(got, want) {
-			t.Errorf("step %d: %v", i, got)
-		}
-		s.leave()
-	}
-	if s.free != 1 {
-		t.Errorf("%d free slots", s.free)
-	}
-	s.withdraw(s.enter(false)) // one that has been granted
-	if s.free != 1 {
-		t.Errorf("%d free slots", s.free)
-	}
-}
-
-func TestTheNumberOfSlotsChangesWhileTheyAreTaken(t *testing.T) {
-	s := newSlots(1)
-	isIn := func(t *ticket) bool {
-		select {
-		case <-t.granted:
-			return true
-		default:
-			return false
-		}
-	}
-	first, second, third := s.enter(true), s.enter(false), s.enter(true)
-	s.setCount(2)
-	if !isIn(first) || isIn(second) || !isIn(third) {
-		t.Error("a second slot goes to who is urgent")
-	}
-	s.setCount(1)
-	s.leave()
-	if isIn(second) {
-		t.Error("one of two has left, and there is one slot for the other")
-	}
-	s.leave()
-	if !isIn(second) {
-		t.Error("both have left, and who waits is not let in")
 	}
 }
