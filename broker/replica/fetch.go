@@ -61,8 +61,9 @@ type Fetch struct {
 	deadline time.Time
 	hurried  atomic.Bool
 
-	mu   sync.Mutex // guards cold and its values
-	cold map[*Partition]*pendingRead
+	mu        sync.Mutex // guards the fields below, and the values of cold
+	cold      map[*Partition]*pendingRead
+	gathering gathering
 }
 
 // pendingRead is one partition's read from the object store, or of the disk.
@@ -106,7 +107,9 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 	}
 	f.startColdReads(ctx, cold)
 	if answered || wait <= 0 {
-		f.abandonCold()
+		for _, read := range f.abandonCold() {
+			read.release()
+		}
 		f.over()
 		return f
 	}

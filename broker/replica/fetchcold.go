@@ -2,10 +2,25 @@ package replica
 
 import (
 	"context"
-	"slices"
+	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 )
+
+// gatherPerRead is how long a fetch that has remote records waits for each remote read that is still in progress. A
+// fetch costs work for each of its partitions, so a wide one must not return after every single read. The time is about
+// a fifth of what the store needs for a read when it is busy, so the store has work left when the next fetch arrives.
+const gatherPerRead = 100 * time.Microsecond
+
+// gathering is the state of a fetch's remote reads.
+type gathering struct {
+	queued      []coldRead // not started yet
+	outstanding int        // queued or in progress
+	bytes       int
+	first       time.Time   // when the first read ended with records or an error
+	timer       *time.Timer // ends the wait for the others
+	over        bool        // the fetch does not wait for the others
+}
 
 // startColdReads begins one read per cold partition. They run beside each other; each is bounded by the request.
 func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
@@ -13,36 +28,109 @@ func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
 		return
 	}
 	f.cold = make(map[*Partition]*pendingRead, len(cold))
-	cold = slices.DeleteFunc(cold, func(read coldRead) bool {
-		_, twice := f.cold[read.partition] // a request that lists one partition twice is answered once
-		f.cold[read.partition] = &pendingRead{upTo: read.request.UpTo, remote: !read.local}
-		return twice
-	})
+	var local []coldRead
+	remote := cold[:0]
 	for _, read := range cold {
-		done := func(result storage.RemoteReadResult, err error) {
-			f.coldDone(read.partition, result, err)
-			f.check(read.partition)
+		if _, twice := f.cold[read.partition]; twice { // a request that lists one partition twice is answered once
+			continue
 		}
+		f.cold[read.partition] = &pendingRead{upTo: read.request.UpTo, remote: !read.local}
 		if read.local {
-			f.manager.cold.start(ctx, read, done)
+			local = append(local, read)
 		} else {
-			f.manager.options.Remote.StartRead(ctx, read.partition.id, read.request, done)
+			remote = append(remote, read)
+		}
+	}
+	f.gathering.outstanding = len(remote)
+	for _, read := range local {
+		f.manager.cold.start(ctx, read, func(result storage.RemoteReadResult, err error) {
+			f.coldDone(read.partition, read.request.UpTo, result, err)
+		})
+	}
+	for _, read := range remote {
+		if !f.manager.startRemoteRead(ctx, f, read) {
+			f.mu.Lock()
+			f.gathering.queued = append(f.gathering.queued, read)
+			f.mu.Unlock()
+		}
+	}
+	f.startQueued(ctx) // the reads that were in the way may have ended meanwhile
+}
+
+// startQueued starts the remote reads that had to wait, as far as the limits allow it now.
+func (f *Fetch) startQueued(ctx context.Context) {
+	for {
+		f.mu.Lock()
+		if f.cold == nil || len(f.gathering.queued) == 0 {
+			f.mu.Unlock()
+			return
+		}
+		read := f.gathering.queued[0]
+		f.gathering.queued = f.gathering.queued[1:]
+		f.mu.Unlock()
+		if !f.manager.startRemoteRead(ctx, f, read) {
+			f.mu.Lock()
+			f.gathering.queued = append(f.gathering.queued, read)
+			f.mu.Unlock()
+			return
 		}
 	}
 }
 
-// coldDone keeps the result of a read, or drops it when the answer has gone out without it: it is in memory, or in the
-// cache, then, and the next poll finds it.
-func (f *Fetch) coldDone(p *Partition, result storage.RemoteReadResult, err error) {
+// waitsForCold reports whether the fetch still takes the results of its reads.
+func (f *Fetch) waitsForCold() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.cold != nil
+}
+
+// coldDone keeps the result of a read, or drops it when the answer has gone out without it: it is in memory, or in the
+// cache, then, and the next poll finds it. upTo is that of the read's request.
+func (f *Fetch) coldDone(p *Partition, upTo int64, result storage.RemoteReadResult, err error) {
+	f.mu.Lock()
 	read, wanted := f.cold[p]
 	if !wanted {
+		f.mu.Unlock()
 		read = &pendingRead{result: result, err: err, done: true}
 		read.release()
 		return
 	}
-	read.result, read.err, read.done = result, err, true
+	read.upTo, read.result, read.err, read.done = upTo, result, err, true
+	look := !read.remote || f.gather(p, read)
+	f.mu.Unlock()
+	if look {
+		f.check(p)
+	}
+}
+
+// gather counts a remote read that has ended, and reports whether the fetch should look again now. It needs mu.
+func (f *Fetch) gather(p *Partition, read *pendingRead) bool {
+	g := &f.gathering
+	g.outstanding--
+	g.bytes += read.result.Size()
+	if g.first.IsZero() {
+		if read.err == nil && read.result.Size() == 0 {
+			return true
+		}
+		g.first = time.Now()
+	}
+	left := time.Until(g.first.Add(time.Duration(g.outstanding) * gatherPerRead))
+	switch {
+	case g.over:
+	case left <= 0 || g.bytes >= f.params.MaxBytes:
+		g.over = true
+		return true
+	case g.timer != nil:
+		g.timer.Reset(left)
+	default:
+		g.timer = time.AfterFunc(left, func() {
+			f.mu.Lock()
+			g.over = true
+			f.mu.Unlock()
+			f.check(p)
+		})
+	}
+	return false
 }
 
 // release gives back what the read has found.
@@ -57,24 +145,30 @@ func (f *Fetch) abandonCold() map[*Partition]*pendingRead {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	cold := f.cold
-	f.cold = nil
+	f.cold, f.gathering.queued = nil, nil
+	if f.gathering.timer != nil {
+		f.gathering.timer.Stop()
+	}
 	return cold
 }
 
-// coldArrived tells whether any read has ended: those that are still under way are served by the next poll from the
-// cache, as a reader that fell behind on many partitions should not wait for the slowest. A reader who stands in a hole
+// coldArrived tells whether enough reads have ended: those that are still under way are served by the next poll, as a
+// reader that fell behind on many partitions should not wait for the slowest. A reader who stands in a hole
 // that reaches to the end of what it may read got nothing: it waits like any other at the end of a log, until cold, as
 // of now, says that it may read more.
 func (f *Fetch) coldArrived(cold []coldRead) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.gathering.over {
+		return true
+	}
 	for _, read := range f.cold {
-		if read.done && (read.err != nil || read.result.Size() > 0) {
+		if read.done && !read.remote && (read.err != nil || read.result.Size() > 0) {
 			return true
 		}
 	}
 	for _, now := range cold {
-		if read, ok := f.cold[now.partition]; ok && read.done && now.request.UpTo > read.upTo {
+		if read, ok := f.cold[now.partition]; ok && read.done && read.result.Size() == 0 && now.request.UpTo > read.upTo {
 			return true
 		}
 	}
@@ -112,5 +206,8 @@ func (f *Fetch) addCold(results []FetchResult) {
 			left -= size
 			empty = empty && size == 0
 		}
+	}
+	for _, read := range cold { // the session no longer has the partition
+		read.release()
 	}
 }

@@ -100,8 +100,9 @@ type Manager struct {
 	fetches      fetchCounts
 	steppedAside chan struct{} // a token when waiting requests have to look again
 
-	isrChanges isrChanges
-	traffic    quota.Traffic
+	isrChanges  isrChanges
+	traffic     quota.Traffic
+	remoteReads remoteReads
 
 	// applying holds one token while partitions are opened, changed or removed. That waits for the disk, so it is no
 	// mutex.

@@ -114,6 +114,7 @@ func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteR
 	if read.local {
 		m.cold.start(ctx, read, done)
 	} else if err := retry.Sleep(ctx, m.traffic.Remote.Wait()); err == nil {
+		read.request.Consumer = read.partition.id.ID // the queues of a topic count as one consumer
 		m.options.Remote.StartRead(ctx, read.partition.id, read.request, done)
 	}
 	defer context.AfterFunc(ctx, func() { done(storage.RemoteReadResult{}, ctx.Err()) })()

@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"context"
+	"sync"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+const (
+	// maxRemoteReads bounds the remote reads of all fetches, each of which has a goroutine. Further ones wait in their
+	// fetch, but every consumer may have minRemoteReads, so that none waits for the others.
+	maxRemoteReads = 4096
+	minRemoteReads = 16
+)
+
+// remoteReads are the remote reads of fetches that are in progress. A read outlives the fetch that started it, and the
+// consumer's next fetch takes it over. So it keeps its place in the queue, and repeated polls add no work. A consumer is
+// known by the context of its fetches, which is that of its connection.
+type remoteReads struct {
+	mu        sync.Mutex // guards the fields below, and remoteRead.fetch; taken before Fetch.mu
+	consumers map[context.Context]map[*Partition]*remoteRead
+	count     int
+}
+
+type remoteRead struct {
+	request storage.RemoteReadRequest
+	view    logView
+	cancel  context.CancelFunc
+	fetch   *Fetch // gets the result
+}
+
+// logView changes whenever an earlier read may return records that a new one would not.
+type logView struct {
+	epoch   kafka.LeaderEpoch
+	erasure uint64
+}
+
+// serves reports whether the result of a read is a valid response to a later request.
+func (r *remoteRead) serves(later *remoteRead) bool {
+	return r.view == later.view && r.request.Offset == later.request.Offset &&
+		r.request.UpTo <= later.request.UpTo && r.request.MaxBytes <= later.request.MaxBytes
+}
+
+// startRemoteRead starts a read for a fetch, or takes over that of an earlier one. It returns false if the read must
+// wait for others to end.
+func (m *Manager) startRemoteRead(ctx context.Context, f *Fetch, cold coldRead) bool {
+	p := cold.partition
+	read := &remoteRead{
+		request: cold.request, fetch: f, view: logView{p.LeaderEpoch(), Queue{Partition: p}.ErasureIndex()},
+	}
+	read.request.Consumer = ctx
+	reading, accepted := m.remoteReads.add(ctx, p, read)
+	if reading == nil {
+		return accepted
+	}
+	m.options.Remote.StartRead(reading, p.id, read.request, func(result storage.RemoteReadResult, err error) {
+		last := m.remoteReads.remove(ctx, p, read)
+		read.cancel()
+		last.coldDone(p, read.request.UpTo, result, err)
+		last.startQueued(ctx)
+	})
+	return true
+}
+
+// add returns the context of a read that is to be started. Without one, accepted says that an earlier read serves it.
+func (r *remoteReads) add(consumer context.Context, p *Partition, read *remoteRead) (
+	reading context.Context, accepted bool,
+) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	reads := r.consumers[consumer]
+	earlier := reads[p]
+	switch abandoned := earlier != nil && !earlier.fetch.waitsForCold(); {
+	case abandoned && earlier.serves(read):
+		earlier.fetch = read.fetch
+		return nil, true
+	case abandoned:
+		earlier.cancel()
+	case r.count >= maxRemoteReads && len(reads) >= minRemoteReads:
+		return nil, false
+	}
+	if r.consumers == nil {
+		r.consumers = map[context.Context]map[*Partition]*remoteRead{}
+	}
+	if reads == nil {
+		reads = map[*Partition]*remoteRead{}
+		r.consumers[consumer] = reads
+	}
+	reads[p] = read
+	r.count++
+	reading, read.cancel = context.WithCancel(consumer)
+	return reading, true
+}
+
+// remove ends a read, and returns the fetch that gets its result.
+func (r *remoteReads) remove(consumer context.Context, p *Partition, read *remoteRead) *Fetch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.count--
+	if reads := r.consumers[consumer]; reads[p] == read {
+		if delete(reads, p); len(reads) == 0 {
+			delete(r.consumers, consumer)
+		}
+	}
+	return read.fetch
+}

@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"context"
+	"testing"
+
+	"github.com/firnlog/firn/broker/storage"
+)
+
+func TestTheNextFetchTakesOverARemoteReadThatStillServesIt(t *testing.T) {
+	request := storage.RemoteReadRequest{Offset: 5, MaxBytes: 100, UpTo: 10}
+	for name, c := range map[string]struct {
+		later     remoteRead
+		takenOver bool
+	}{
+		"same":         {remoteRead{request: request}, true},
+		"other offset": {remoteRead{request: storage.RemoteReadRequest{Offset: 6, MaxBytes: 100, UpTo: 10}}, false},
+		"lower end":    {remoteRead{request: storage.RemoteReadRequest{Offset: 5, MaxBytes: 100, UpTo: 9}}, false},
+		"erasure":      {remoteRead{request: request, view: logView{erasure: 1}}, false},
+		"new epoch":    {remoteRead{request: request, view: logView{epoch: 1}}, false},
+	} {
+		var reads remoteReads
+		p, earlier := new(Partition), &remoteRead{request: request, fetch: &Fetch{}}
+		reading, _ := reads.add(t.Context(), p, earlier)
+		c.later.fetch = &Fetch{}
+		started, _ := reads.add(t.Context(), p, &c.later)
+		if (started == nil) != c.takenOver || (reading.Err() == nil) != c.takenOver ||
+			(reads.remove(t.Context(), p, earlier) == c.later.fetch) != c.takenOver {
+			t.Errorf("%s: want taken over = %v, and otherwise cancelled", name, c.takenOver)
+		}
+	}
+}
+
+func TestRemoteReadsAreBoundedAndEveryConsumerGetsSome(t *testing.T) {
+	var reads remoteReads
+	for _, want := range []int{maxRemoteReads, minRemoteReads} {
+		consumer, cancel := context.WithCancel(t.Context())
+		t.Cleanup(cancel)
+		started := 0
+		for range maxRemoteReads + 1 {
+			if _, accepted := reads.add(consumer, new(Partition), &remoteRead{}); accepted {
+				started++
+			}
+		}
+		if started != want {
+			t.Errorf("%d reads have started, want %d", started, want)
+		}
+	}
+}
