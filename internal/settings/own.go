@@ -87,6 +87,7 @@ func ownTierRows() []row {
 			"Size in bytes of the local disk cache for repeated remote reads; 0 disables it and frees its space. -1 is 10 " +
 				"GiB, or no cache if the object store is a directory."},
 		{"firn.tier.read.ahead.bytes", Long, "33554432", ReadOnly, atLeast(0), Acts,
-			"Maximum bytes that are read ahead from the object store for one consumer."},
+			"Maximum bytes that are read ahead from the object store for one consumer of a partition. It applies " +
+				"only if it is set."},
 	}
 }

@@ -271,14 +271,15 @@ type TierConfig struct {
 	CheckpointInterval time.Duration
 	// AttachPoll is the time between two checks for a checkpoint of an attached cluster (firn.attach.poll.ms, 10 s).
 	AttachPoll time.Duration
-	// FetchConcurrency is how many reads run at a time (remote.log.reader.threads, 10), FetchQueue how many more may
-	// wait (remote.log.reader.max.pending.tasks, 100).
+	// FetchConcurrency limits the concurrent requests of remote reads (remote.log.reader.threads). It is 0, which is no
+	// limit, unless the setting is set. FetchQueue has no effect: a read waits for its turn and is never rejected.
 	FetchConcurrency, FetchQueue int
 	// FetchMemoryBytes bounds what has been and what is being read (firn.tier.fetch.memory.bytes, 128 MiB).
 	FetchMemoryBytes int64
 	// CacheBytes bounds the files of what is read again and again (firn.tier.cache.bytes, 10 GiB; 0: there are none).
 	CacheBytes int64
-	// ReadAheadBytes bounds what is read ahead of one reader (firn.tier.read.ahead.bytes, 32 MiB).
+	// ReadAheadBytes bounds what is read ahead of one reader (firn.tier.read.ahead.bytes). It is −1, which leaves
+	// that to FetchMemoryBytes, unless the setting is set.
 	ReadAheadBytes int64
 	// FetchMaxWait is how long a fetch waits for the object store (remote.fetch.max.wait.ms, 500 ms).
 	FetchMaxWait time.Duration

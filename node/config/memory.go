@@ -33,7 +33,6 @@ func (s *Settings) fitMemory(bytes int64) {
 	lower("queued.max.request.bytes", max(share, 1<<20))
 	lower("firn.socket.max.answer.bytes", max(share/8, 1<<20))
 	lower("firn.tier.fetch.memory.bytes", max(share, 8<<20, s.number("firn.tier.read.ahead.bytes")))
-	lower("firn.tier.read.ahead.bytes", max(share/4, 1<<20))
 	lower("log.cleaner.dedupe.buffer.size", max(share, max(s.number("log.cleaner.threads"), 1)<<20))
 	if len(lowered) > 0 {
 		s.note("with %s of memory: %s", mebibytes(bytes), strings.Join(lowered, ", "))

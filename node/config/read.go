@@ -35,6 +35,7 @@ func (r *reader) config() Config {
 	}
 	cfg.Server.MaxPooledBytes = min(cfg.Server.MaxPooledBytes, cfg.Server.MaxInFlightBytes/4)
 	cfg.Groups.Consumer.Classic = cfg.Groups.Classic
+	r.liftDefaultLimits(&cfg.Tier)
 	r.listenerLimits(&cfg)
 	r.linkFiles(&cfg)
 	r.checkServes(&cfg)
@@ -178,3 +179,13 @@ func (r *reader) at(name string, err error) error {
 }
 
 func (r *reader) fail(err error) { r.errs = append(r.errs, err) }
+
+// liftDefaultLimits removes the limits on remote reads that no source sets. Their defaults would waste a fast store.
+func (r *reader) liftDefaultLimits(tier *TierConfig) {
+	if _, explicit := r.settings.Lookup("remote.log.reader.threads"); !explicit {
+		tier.FetchConcurrency = 0
+	}
+	if _, explicit := r.settings.Lookup("firn.tier.read.ahead.bytes"); !explicit {
+		tier.ReadAheadBytes = -1
+	}
+}

@@ -204,7 +204,6 @@ func tierRows(c *Config) []row {
 		{settings.AttachPollMs, into(&c.Tier.AttachPoll, milliseconds)},
 		{"firn.tier.checkpoint.interval.ms", into(&c.Tier.CheckpointInterval, milliseconds)},
 		{"remote.log.reader.threads", into(&c.Tier.FetchConcurrency, integer)},
-		{"remote.log.reader.max.pending.tasks", into(&c.Tier.FetchQueue, integer)},
 		{"firn.tier.fetch.memory.bytes", into(&c.Tier.FetchMemoryBytes, settings.ParseLong)},
 		{"firn.tier.cache.bytes", into(&c.Tier.CacheBytes, settings.ParseLong)},
 		{"firn.tier.read.ahead.bytes", into(&c.Tier.ReadAheadBytes, settings.ParseLong)},

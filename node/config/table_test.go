@@ -85,7 +85,7 @@ func changed() map[string]string {
 		"replica.lag.time.max.ms": "5", "replica.socket.timeout.ms": "5", "producer.id.expiration.ms": "5", "queued.max.request.bytes": "5", "remote.fetch.max.wait.ms": "5",
 		"remote.list.offsets.request.timeout.ms": "5", "remote.log.manager.copier.thread.pool.size": "5",
 		"remote.log.manager.copy.max.bytes.per.second": "5", "remote.log.manager.task.interval.ms": "5",
-		"remote.log.reader.max.pending.tasks": "5", "remote.log.reader.threads": "5",
+		"remote.log.reader.threads":        "5",
 		"remote.log.storage.system.enable": "false", "socket.receive.buffer.bytes": "5",
 		"leader.replication.throttled.rate":              "5",
 		"replica.alter.log.dirs.io.max.bytes.per.second": "5",
