@@ -168,7 +168,8 @@ func (f *Fetch) coldArrived(cold []coldRead) bool {
 		}
 	}
 	for _, now := range cold {
-		if read, ok := f.cold[now.partition]; ok && read.done && read.result.Size() == 0 && now.request.UpTo > read.upTo {
+		read, ok := f.cold[now.partition]
+		if ok && read.done && read.result.Size() == 0 && now.request.UpTo > read.upTo {
 			return true
 		}
 	}

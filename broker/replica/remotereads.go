@@ -16,8 +16,8 @@ const (
 )
 
 // remoteReads are the remote reads of fetches that are in progress. A read outlives the fetch that started it, and the
-// consumer's next fetch takes it over. So it keeps its place in the queue, and repeated polls add no work. A consumer is
-// known by the context of its fetches, which is that of its connection.
+// consumer's next fetch takes it over. So it keeps its place in the queue, and repeated polls add no work. A consumer
+// is known by the context of its fetches, which is that of its connection.
 type remoteReads struct {
 	mu        sync.Mutex // guards the fields below, and remoteRead.fetch; taken before Fetch.mu
 	consumers map[context.Context]map[*Partition]*remoteRead

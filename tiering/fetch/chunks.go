@@ -35,7 +35,7 @@ type chunkID struct {
 
 func (id chunkID) cached() cache.ID { return cache.ID{Upload: id.upload, Index: id.index} }
 
-// chunk is a part of an object's data, or its tail. It is queued, being downloaded, in memory or in a file of the cache.
+// chunk is a part of an object's data, or its tail. It is queued, being downloaded, in memory or in a cache file.
 type chunk struct {
 	id       chunkID
 	origin   cache.Origin

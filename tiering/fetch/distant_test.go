@@ -335,7 +335,8 @@ func TestABatchAcrossChunksNeedsRoomForOnlyOne(t *testing.T) {
 		result, err := r.read(r.reader(func(o *Options) { o.MemoryBytes = 5 * mib }), 1, 1)
 		must(t, err)
 		defer result.Release()
-		if took := time.Since(began); len(result.Data) < 9*mib || !bytes.HasSuffix(r.data[0], result.Data) || took >= liveFor {
+		took := time.Since(began)
+		if len(result.Data) < 9*mib || !bytes.HasSuffix(r.data[0], result.Data) || took >= liveFor {
 			t.Errorf("%d bytes after %v", len(result.Data), took)
 		}
 	})

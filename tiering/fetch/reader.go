@@ -148,8 +148,8 @@ func (r *Reader) background() context.Context {
 }
 
 // StartRead begins a read and returns at once. done is called exactly once: from a goroutine of the reader's, or at
-// once if the reader has stopped. When ctx ends the read is given up, with its queued downloads; those that have started
-// still arrive.
+// once if the reader has stopped. When ctx ends the read is given up, with its queued downloads; those that have
+// started still arrive.
 func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 	done func(storage.RemoteReadResult, error),
 ) {

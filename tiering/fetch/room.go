@@ -2,10 +2,10 @@ package fetch
 
 import "time"
 
-// A sequential consumer takes a chunk in several responses, and comes back for the next one a moment later. A chunk that
-// was evicted in between would be downloaded once for each response, as soon as there are more consumers than there is
-// room for. So a chunk stays for a moment after each use, and a download that needs room waits: consumers take turns,
-// chunk by chunk.
+// A sequential consumer takes a chunk in several responses, and comes back for the next one a moment later. A chunk
+// that was evicted in between would be downloaded once for each response, as soon as there are more consumers than
+// there is room for. So a chunk stays for a moment after each use, and a download that needs room waits: consumers take
+// turns, chunk by chunk.
 const (
 	// liveFor is how long a chunk stays after its last use.
 	liveFor = 500 * time.Millisecond

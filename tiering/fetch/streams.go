@@ -87,8 +87,8 @@ func (a *streams) init(limit, share int64) {
 	a.limit, a.share, a.known = limit, share, map[kafka.TopicIDPartition][]stream{}
 }
 
-// answered is what a reader got: from the offset it asked for to the next one, and where that is in the data of the last
-// segment. begin is −1 if the answer began in an earlier one.
+// answered is what a reader got: from the offset it asked for to the next one, and where that is in the data of the
+// last segment. begin is −1 if the answer began in an earlier one.
 type answered struct{ offset, next, begin, end int64 }
 
 // find returns the stream that an offset belongs to.
