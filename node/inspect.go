@@ -158,3 +158,6 @@ func (r Replica) Batches(start, end int64) ([]byte, error) {
 	}
 	return batches, nil
 }
+
+// CurrentLogStart returns the log start offset as it is now, or as it was when the log was deleted.
+func (r Replica) CurrentLogStart() int64 { return r.log.LogStartOffset() }

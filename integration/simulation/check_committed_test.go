@@ -66,6 +66,9 @@ func (c *committedRange) learn(p sampled) {
 	// Only a leader moves the log start offset. One that was not seen in both samples may have done so unseen, and may
 	// return much later.
 	watched := led && leader.process == c.leader.process && leader.LeaderEpoch == c.leader.LeaderEpoch
+	if c.leader.process != nil && !slices.Contains(p.Replicas, c.leader.broker()) { // no sample will see it again
+		c.start = max(c.start, c.leader.CurrentLogStart())
+	}
 	c.leader = leader
 	var current []kafka.BrokerID
 	if p.Tier != nil {

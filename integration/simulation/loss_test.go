@@ -262,7 +262,9 @@ func (h *history) followLeadership(before *image.Partition) {
 		inSync := slices.Contains(spec.ISR, id)
 		registered, ok := m.newest.Broker(id)
 		d.left = d.left || !inSync
-		if inSync && spec.Leader != kafka.NoBroker && (d.left || ok && registered.Epoch != d.brokerEpoch) {
+		// A leader can add a follower again that has lost power since its last fetch. Only a restart repairs that one.
+		repaired := d.left && d.kind == lostDisk || ok && registered.Epoch != d.brokerEpoch
+		if inSync && spec.Leader != kafka.NoBroker && repaired {
 			delete(h.damaged, id)
 		}
 	}
