@@ -15,7 +15,7 @@ import (
 // found is an answer.
 type found struct {
 	storage.RemoteReadResult
-	inMemory bool // it holds memory
+	inMemory bool // it holds memory, or has returned it after an error
 }
 
 // smallAnswer is what is copied out of its chunk, which it would keep in memory otherwise, however slowly a client

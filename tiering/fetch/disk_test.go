@@ -3,12 +3,15 @@ package fetch
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/cache"
 )
@@ -45,7 +48,7 @@ func (l *lockedStore) Scan(prefix []byte, visit func(key, value []byte) error) e
 
 // disk is what a cache stands on.
 type disk struct {
-	files *vfs.Mem
+	files vfs.FS
 	store *lockedStore
 }
 
@@ -182,6 +185,39 @@ func TestADamagedFileIsDownloadedAgain(t *testing.T) {
 		r.scan(reader, mib)
 		if got := r.chunkGets(t); got != 1 {
 			t.Errorf("%d requests", got)
+		}
+	})
+}
+
+func TestAFailedCopyFromTheDiskReturnsTheMemoryForItsResponseOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const memory = 8 * mib
+		r, d := newRemote(t), newDisk()
+		var broken atomic.Bool
+		d.files = vfs.NewFaulty(d.files, func(op vfs.Op) error {
+			if broken.Load() && op.Kind == vfs.OpRead && op.Size > windowBytes {
+				return vfs.ErrInjected
+			}
+			return nil
+		})
+		r.bigSegment(20)
+		reader := r.reader(func(o *Options) { o.MemoryBytes, o.ReadAheadBytes = memory, 0 }, r.cached(d, 64*mib))
+		for range 2 {
+			r.scan(reader, mib)
+		}
+		must(t, reader.answers.Acquire(t.Context(), memory))
+		const acrossChunks = 30
+		done := startRead(t.Context(), reader, storage.RemoteReadRequest{
+			Offset: acrossChunks, MaxBytes: 1, AtLeastOne: true, UpTo: r.next,
+		})
+		synctest.Wait()
+		broken.Store(true)
+		reader.answers.Release(memory)
+		if got := <-done; !errors.Is(got.err, vfs.ErrInjected) {
+			t.Errorf("the read ends with %v", got.err)
+		}
+		if !reader.answers.TryAcquire(memory) {
+			t.Error("some memory was not returned")
 		}
 	})
 }

@@ -105,7 +105,7 @@ func (r *Reader) readSegment(
 	}()
 	result, kept, err := r.answer(parts, admitted)
 	if err != nil {
-		return found{}, err
+		return found{inMemory: result.inMemory}, err
 	}
 	final := parts[len(parts)-1]
 	result.FirstOffset, result.NextOffset = first.header.BaseOffset(), final.last.header.NextOffset()
