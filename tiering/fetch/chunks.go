@@ -150,7 +150,9 @@ func (c *chunks) acquire(o *object, index int64) *chunk {
 	if wanted.source != nil || wanted.list == &c.running {
 		wanted.missed = wanted.missed || !o.lookUp
 	}
-	if wanted.source != nil {
+	if wanted.source != nil && o.admitted {
+		c.prefer(wanted, o.flow)
+	} else if wanted.source != nil {
 		c.demand(wanted, o.flow)
 	}
 	return wanted

@@ -12,8 +12,8 @@ import (
 // and dispatch shares the memory. Its fields are guarded by chunks.mu.
 type flow struct {
 	key any
-	// The queued downloads, in the order of their priority. A read waits for those of the first two.
-	demanded, tails, ahead list.List
+	// The queued downloads, in the order of their priority. A read waits for those of all but the last.
+	preferred, demanded, tails, ahead list.List
 
 	chunks      int // that it owns
 	running     int
@@ -23,7 +23,7 @@ type flow struct {
 	active      bool
 }
 
-func (f *flow) waiting() int { return f.demanded.Len() + f.tails.Len() }
+func (f *flow) waiting() int { return f.preferred.Len() + f.demanded.Len() + f.tails.Len() }
 
 // own charges a flow for a chunk. It needs mu.
 func (c *chunks) own(next *chunk, key any) {
@@ -67,7 +67,7 @@ func (c *chunks) charge(owned *chunk, sign int) {
 // demand queues a download that a read waits for. If several flows want it, it goes to the shortest queue. It needs mu.
 func (c *chunks) demand(wanted *chunk, key any) {
 	if was := wanted.owner; was != nil && wanted.list != &was.ahead {
-		if f := c.flows[key]; f != nil && f.waiting()+1 >= was.waiting() {
+		if f := c.flows[key]; wanted.list == &was.preferred || f != nil && f.waiting()+1 >= was.waiting() {
 			return
 		}
 	}
@@ -78,6 +78,13 @@ func (c *chunks) demand(wanted *chunk, key any) {
 	} else {
 		c.enqueue(wanted, &wanted.owner.demanded)
 	}
+}
+
+// prefer queues a download ahead of those of all consumers. It needs mu.
+func (c *chunks) prefer(wanted *chunk, key any) {
+	c.disown(wanted)
+	c.own(wanted, key)
+	c.enqueue(wanted, &wanted.owner.preferred)
 }
 
 // enqueue needs mu.
@@ -132,6 +139,8 @@ func (c *chunks) choose(now time.Time) (best *chunk) {
 		}
 		rank := f.bytes
 		if c.goesFirst(next) {
+			rank = -2
+		} else if next.list == &f.preferred {
 			rank = -1
 		}
 		if best == nil || rank < least {
@@ -144,6 +153,9 @@ func (c *chunks) choose(now time.Time) (best *chunk) {
 // nextOf returns the next download of a flow, or nil. A read keeps its tail while it waits for data, so only as many
 // reads get theirs as the share of the tails allows. It needs mu.
 func (c *chunks) nextOf(f *flow) *chunk {
+	if f.preferred.Len() > 0 {
+		return oldest(&f.preferred)
+	}
 	tail, share := oldest(&f.tails), c.limit/tailShare
 	if f.pinnedBytes > 0 {
 		share /= 2

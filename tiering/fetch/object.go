@@ -17,6 +17,7 @@ type object struct {
 	reader     *Reader
 	flow       any
 	lookUp     bool // it reads for a look-up, and not for a consumer
+	admitted   bool // its read holds memory for the response, for which other reads wait
 	tail       *segment.Tail
 	chunkBytes int64
 	held       []*chunk

@@ -71,6 +71,7 @@ func (r *Reader) readSegment(
 	ctx context.Context, at segmentAt, offset int64, req storage.RemoteReadRequest, admitted bool,
 ) (found, error) {
 	o := r.newObject(ctx, segmentOf(at.tree, at.entry))
+	o.admitted = admitted
 	if err := o.open(ctx); err != nil {
 		return found{}, err
 	}

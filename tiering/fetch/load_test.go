@@ -1,0 +1,45 @@
+package fetch
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+)
+
+// readOnce reads up to 1 MiB from an offset for a consumer.
+func readOnce(ctx context.Context, reader *Reader, consumer any, offset, upTo int64) answer {
+	return <-startRead(ctx, reader, storage.RemoteReadRequest{
+		Offset: offset, MaxBytes: mib, AtLeastOne: true, UpTo: upTo, Consumer: consumer,
+	})
+}
+
+// Two slow clients use up the memory for responses, so the next reads lose their chunks while they wait for it. If they
+// then kept that memory at the end of the download queue, all others would fail.
+func TestAReadThatHasMemoryForItsResponseDoesNotQueueAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const consumers, batches = 60, 40
+		s := newSteadyStore(t)
+		s.add(consumers, batches, 100_000)
+		reader := s.reader(func(o *Options) { o.MemoryBytes = 8 * mib })
+		var all sync.WaitGroup
+		for i := range int64(consumers) {
+			all.Go(func() {
+				got := readOnce(t.Context(), reader, i, i*batches, s.remote.next)
+				if got.err != nil {
+					t.Errorf("consumer %d: %v", i, got.err)
+					return
+				}
+				if i < 2 {
+					time.Sleep(2 * time.Second)
+				}
+				got.result.Release()
+			})
+			synctest.Wait()
+		}
+		all.Wait()
+	})
+}
