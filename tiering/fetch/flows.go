@@ -130,7 +130,8 @@ func (c *chunks) choose(now time.Time) (best *chunk) {
 		return !f.active
 	})
 	// Together the flows offer twice what the store takes, so that its scheduler has a choice.
-	most := min(max(2*objectstore.MaxRequests/max(len(c.active), 1), 1), c.reader.bucket.requests())
+	// A look-up is exempt, because flows that wait for memory leave their shares unused.
+	share, most := max(2*objectstore.MaxRequests/max(len(c.active), 1), 1), c.reader.bucket.requests()
 	var least int64
 	for _, f := range c.active {
 		next := c.nextOf(f)
@@ -138,10 +139,13 @@ func (c *chunks) choose(now time.Time) (best *chunk) {
 			continue
 		}
 		rank := f.bytes
-		if c.goesFirst(next) {
+		switch {
+		case c.goesFirst(next):
 			rank = -2
-		} else if next.list == &f.preferred {
+		case next.list == &f.preferred:
 			rank = -1
+		case f.running >= share:
+			continue
 		}
 		if best == nil || rank < least {
 			best, least = next, rank

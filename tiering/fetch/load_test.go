@@ -7,7 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // readOnce reads up to 1 MiB from an offset for a consumer.
@@ -41,5 +44,42 @@ func TestAReadThatHasMemoryForItsResponseDoesNotQueueAgain(t *testing.T) {
 			synctest.Wait()
 		}
 		all.Wait()
+	})
+}
+
+// The consumers wait for memory and leave most of the store's slots free.
+func TestAWideLookUpIsNotSerialBesideAHundredConsumers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lookUps, consumers, batches = 500, 100, 10
+		s := newSteadyStore(t)
+		s.add(lookUps, 1, 100)
+		s.add(consumers, batches, 100_000)
+		reader := s.reader(func(o *Options) { o.MemoryBytes = 8 * mib })
+		ctx, leave := context.WithCancel(t.Context())
+		var replay sync.WaitGroup
+		defer replay.Wait()
+		defer leave()
+		for i := range int64(consumers) {
+			replay.Go(func() {
+				first := lookUps + i*batches
+				if got := readOnce(ctx, reader, i, first, first+1); got.err == nil {
+					got.result.Release()
+				}
+			})
+		}
+		time.Sleep(time.Millisecond)
+		began := time.Now()
+		var request errgroup.Group
+		request.SetLimit(objectstore.MaxRequests)
+		for i := range int64(lookUps) {
+			request.Go(func() error {
+				_, _, err := reader.OffsetForTimestamp(objectstore.WithFlow(ctx, "look-up"), tp, i)
+				return err
+			})
+		}
+		must(t, request.Wait())
+		if took := time.Since(began); took > 500*time.Millisecond {
+			t.Errorf("%d look-ups take %v", lookUps, took)
+		}
 	})
 }
