@@ -83,3 +83,21 @@ func TestAWideLookUpIsNotSerialBesideAHundredConsumers(t *testing.T) {
 		}
 	})
 }
+
+// A search and an HTTP consumer have no connection, so each of their fetches is a flow of its own.
+func TestAReaderWithAFlowForEachFetchDoesNotShrinkTheReadAheadOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all streams
+		all.init(-1, 100*mib)
+		for i := range int64(100) {
+			all.note(tp, i, answered{offset: 1000 + i, next: 1001 + i}, chunkID{}, pace{})
+		}
+		var last plan
+		for i := range int64(10) {
+			last = all.note(tp, "consumer", answered{offset: i, next: i + 1}, chunkID{index: i}, pace{missed: true})
+		}
+		if last.bytes != 50*mib {
+			t.Errorf("%d bytes are read ahead of one of two readers, want half of the memory", last.bytes)
+		}
+	})
+}

@@ -134,7 +134,8 @@ func (a *streams) note(tp kafka.TopicIDPartition, flow any, got answered, at chu
 	return next
 }
 
-// count returns how many flows read sequentially at present, and how many streams this flow has.
+// count returns how many flows read sequentially at present, and how many streams this flow has. A stream counts once a
+// second, because a reader without a connection has another flow for each fetch.
 func (a *streams) count(s *stream, flow any) (flows, streams int64) {
 	if now := time.Now().Unix(); now != a.epoch {
 		a.before = nil
@@ -143,11 +144,11 @@ func (a *streams) count(s *stream, flow any) (flows, streams int64) {
 		}
 		a.epoch, a.seen = now, map[any]int64{}
 	}
-	if s.epoch != a.epoch || a.seen[flow] == 0 {
+	if s.epoch != a.epoch {
 		s.epoch = a.epoch
 		a.seen[flow]++
 	}
-	return int64(max(len(a.seen), len(a.before))), max(a.seen[flow], a.before[flow])
+	return int64(max(len(a.seen), len(a.before))), max(a.seen[flow], a.before[flow], 1)
 }
 
 // take removes the stream that an offset belongs to, or makes one, for whose sake the oldest may go.
