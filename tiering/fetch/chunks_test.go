@@ -75,7 +75,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			})
 		}
 		wait.Wait()
-		synctest.Wait() // for what is read ahead
+		time.Sleep(time.Minute) // queued read-ahead has no memory yet; it starts or is dropped
 		reader.chunks.mu.Lock()
 		defer reader.chunks.mu.Unlock()
 		var sum int64
