@@ -12,6 +12,10 @@ import (
 // a fifth of what the store needs for a read when it is busy, so the store has work left when the next fetch arrives.
 const gatherPerRead = 100 * time.Microsecond
 
+// maxGather limits that wait. A few dozen reads of large segments fill the memory for responses, so no others can end,
+// and their chunks stay in memory for only half a second.
+const maxGather = 100 * time.Millisecond
+
 // gathering is the state of a fetch's remote reads.
 type gathering struct {
 	queued      []coldRead // not started yet
@@ -114,7 +118,7 @@ func (f *Fetch) gather(p *Partition, read *pendingRead) bool {
 		}
 		g.first = time.Now()
 	}
-	left := time.Until(g.first.Add(time.Duration(g.outstanding) * gatherPerRead))
+	left := time.Until(g.first.Add(min(time.Duration(g.outstanding)*gatherPerRead, maxGather)))
 	switch {
 	case g.over:
 	case left <= 0 || g.bytes >= f.params.MaxBytes:

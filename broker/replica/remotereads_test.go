@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 )
@@ -46,4 +48,21 @@ func TestRemoteReadsAreBoundedAndEveryConsumerGetsSome(t *testing.T) {
 			t.Errorf("%d reads have started, want %d", started, want)
 		}
 	}
+}
+
+func TestAFetchWithRecordsWaitsOnlyBrieflyForThousandsOfRemoteReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, partitions := somePartitions(1)
+		p := partitions[0]
+		f := &Fetch{manager: m, params: FetchParams{MaxBytes: 100}}
+		f.cold, f.gathering.outstanding = map[*Partition]*pendingRead{p: {remote: true}}, 4000
+		f.coldDone(p, 1, storage.RemoteReadResult{Data: []byte("records")}, nil)
+		defer f.abandonCold()
+		for _, want := range []bool{false, true} {
+			time.Sleep(60 * time.Millisecond)
+			if got := f.coldArrived(nil); got != want {
+				t.Errorf("the wait is over = %v, want %v", got, want)
+			}
+		}
+	})
 }
