@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/segment"
@@ -120,11 +121,17 @@ func (s *Sink) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	checking, stop := context.WithCancel(ctx)
 	leased, held := lease.Keep(ctx, lease.Options{
 		Metadata: l.options.Metadata, Partition: l.tp, LeaderEpoch: l.epoch, UploadID: ids[0],
 		Deadline: l.options.Deadline, Reservation: l.options.Reservation,
+		Wanted: func(image.TierState) error { return s.guardErasure(checking) },
 	})
 	defer held.Release()
+	defer stop() // Release waits for a check
+	if err := s.guardErasure(leased); err != nil {
+		return held.Explain(err)
+	}
 	entry, err := s.put(leased, ids[0], last)
 	if err != nil {
 		return held.Explain(err)

@@ -1,0 +1,41 @@
+package rewrite
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// guardErasure returns storage.ErrSegmentsChanged if the topic has an erasure and an old segment has left the log. An
+// erasure looks for unreferenced objects one grace period after its last replacement, so it would miss a later copy of
+// the erased records. It is called after each reservation and renewal, which bring the metadata up to date.
+func (s *Sink) guardErasure(ctx context.Context) error {
+	l := s.log
+	ofTopic := func(e *image.Erasure) bool { return e.TopicID == l.tp.ID }
+	if s.command != nil || !slices.ContainsFunc(l.options.Metadata.Image().Erasures, ofTopic) {
+		return nil // a leader works on one erasure at a time
+	}
+	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	if err != nil {
+		return err
+	}
+	left := s.old
+	for entry, err := range tree.ScanSegments(ctx, max(s.firstBase, tree.Start), s.endBase) {
+		if err != nil {
+			return err
+		}
+		if len(left) == 0 || entry.UploadID != left[0].UploadID {
+			return storage.ErrSegmentsChanged
+		}
+		left = left[1:]
+	}
+	if len(left) > 0 {
+		return storage.ErrSegmentsChanged
+	}
+	return nil
+}
