@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -114,4 +115,28 @@ func TestAValueMayAliasItsChunkUntilItsVisit(t *testing.T) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("%d bytes differ from the %d of the batches", len(got), len(want))
 	}
+}
+
+// Two ranges need the same leaf, whose request waits for the reader's only slot.
+func TestAManifestThatWaitsBehindASlowTransferIsNoStall(t *testing.T) {
+	h := smallObjects(t, 2, 2)
+	slow := h.key(0)
+	h.seal(1, 2)
+	synctest.Test(t, func(t *testing.T) {
+		bucket := objectstore.NewFaulty(h.bucket, nil,
+			objectstore.Rule{When: objectstore.KeyContains(slow), Then: objectstore.Over(objectstore.NewLink(1))})
+		reader := NewReader(Options{Bucket: bucket, Snapshot: h.snapshot, Concurrency: 1})
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		for _, partition := range []int{0, 1, 1} {
+			reading.Go(func() {
+				ranges := h.snapshot.Ranges()[partition:][:1]
+				got, err := collect(t.Context(), reader, ranges)
+				if err != nil || !slices.Equal(got.records, h.want(ranges, Options{})) {
+					t.Errorf("partition %d has %d records: %v", partition, len(got.records), err)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+	})
 }

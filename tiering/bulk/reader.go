@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -60,7 +58,7 @@ type Reader struct {
 // NewReader makes a reader.
 func NewReader(options Options) *Reader {
 	concurrency := max(cmp.Or(options.Concurrency, objectstore.MaxRequests), 1)
-	bucket := limitedGetter{options.Bucket, semaphore.NewWeighted(int64(concurrency))}
+	bucket := limitedGetter{options.Bucket, objectstore.NewFixedLimiter(concurrency)}
 	return &Reader{
 		bucket: bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil),
 		manifests: manifest.New(manifest.Options{
@@ -74,18 +72,19 @@ func NewReader(options Options) *Reader {
 	}
 }
 
-// limitedGetter limits the requests in flight, and admits them in the order of their arrival.
+// limitedGetter limits the requests in flight. The wait for a slot does not count as a stall of the store.
 type limitedGetter struct {
 	bucket   segment.Getter
-	requests *semaphore.Weighted
+	requests *objectstore.Limiter
 }
 
 // Get implements segment.Getter.
 func (g limitedGetter) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
-	if err := g.requests.Acquire(ctx, 1); err != nil {
+	slot, err := g.requests.Acquire(ctx)
+	if err != nil {
 		return 0, err
 	}
-	defer g.requests.Release(1)
+	defer slot.Release()
 	return g.bucket.Get(ctx, key, offset, dst)
 }
 
