@@ -2,6 +2,7 @@ package gc
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,5 +73,34 @@ func TestCollectionTakesFewRoundTrips(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// Each move of the log start offset inside a sealed object leaves a piece, which covers those before it.
+func TestPiecesOfOneSealedObjectAreListedAndDeletedOnce(t *testing.T) {
+	node, memory := knows(1), objectstore.NewMemory()
+	node.term.Store(1)
+	node.garbage = nil
+	tree := command.Reference{Level: 1, EndOffset: 100, UploadID: kafka.UUID{9}}
+	for _, to := range []int64{10, 40, 20, 30} {
+		node.garbage = append(node.garbage, command.Garbage{
+			Partition: first, Kind: command.ExpiredTree, UploadID: tree.UploadID, Tree: tree, From: to - 10, To: to,
+		})
+	}
+	for base := int64(0); base < 60; base += 10 {
+		err := memory.Put(t.Context(), keyAt(base, 1), strings.NewReader("x"), 1, objectstore.PutOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var requests, deleted atomic.Int64
+	c := node.collector(1, objectstore.NewFaulty(memory, func(objectstore.Call, objectstore.Fault) { requests.Add(1) }))
+	c.options.ObjectDeleted = func(string) { deleted.Add(1) }
+	_, err := c.round(t.Context())
+	if left := len(stored(t, memory)); err != nil || left != 2 || node.collected.Load() != 4 {
+		t.Errorf("%d objects are left, and %d pieces were collected: %v", left, node.collected.Load(), err)
+	}
+	if requests.Load() != 2 || deleted.Load() != 4 {
+		t.Errorf("%d requests have deleted %d keys, want 2 and 4", requests.Load(), deleted.Load())
 	}
 }

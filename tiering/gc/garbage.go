@@ -74,12 +74,12 @@ func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, 
 // deleteExpired deletes what parts of manifests listed. It goes by listings, not by what a part says: everything below
 // the log start is garbage, and a damaged part must not keep it for ever.
 func (c *Collector) deleteExpired(ctx context.Context, pieces ...command.Garbage) error {
-	window := limit.Window[command.Garbage]{
+	window := limit.Window[expiredRange]{
 		Items: objectstore.MaxRequests, Bytes: listingsBytes,
-		Size: func(piece command.Garbage) int64 { return piece.Tree.Summary().Segments * keyBytes },
+		Size: func(piece expiredRange) int64 { return piece.Tree.Summary().Segments * keyBytes },
 	}
 	return c.deleteFound(ctx, func(yield func(found, error) bool) {
-		for listed, err := range limit.Ordered(ctx, window, limit.Each(pieces), c.listExpired) {
+		for listed, err := range limit.Ordered(ctx, window, limit.Each(byTree(pieces)), c.listExpired) {
 			var f found
 			if err == nil {
 				f, err = c.confirmExpired(ctx, listed)
@@ -98,6 +98,33 @@ const (
 	keyBytes = 256
 )
 
+// expiredRange is the piece of a sealed object that reaches furthest. Its range includes those of the others.
+type expiredRange struct {
+	command.Garbage
+	covered []command.CollectedObject // it and the others
+}
+
+// byTree combines the pieces of each sealed object, so that their objects are listed and deleted once.
+func byTree(pieces []command.Garbage) (ranges []expiredRange) {
+	type tree struct {
+		partition kafka.TopicIDPartition
+		reference command.Reference
+	}
+	indexes := map[tree]int{}
+	for _, piece := range pieces {
+		i, known := indexes[tree{piece.Partition, piece.Tree}]
+		if !known {
+			i, ranges = len(ranges), append(ranges, expiredRange{Garbage: piece})
+			indexes[tree{piece.Partition, piece.Tree}] = i
+		}
+		r := &ranges[i]
+		if r.covered = append(r.covered, piece.Object()); piece.Whole || !r.Whole && piece.To > r.To {
+			r.Garbage = piece
+		}
+	}
+	return ranges
+}
+
 // expiredListing has the objects whose ranges lie wholly in that of an expired piece.
 type expiredListing struct {
 	found
@@ -106,12 +133,12 @@ type expiredListing struct {
 	above [len(stages)][]segment.Key
 }
 
-func (c *Collector) listExpired(ctx context.Context, piece command.Garbage) (listed expiredListing, err error) {
+func (c *Collector) listExpired(ctx context.Context, piece expiredRange) (listed expiredListing, err error) {
 	img := c.options.Metadata.Image()
 	if _, deleted := img.Deleted(piece.Partition.ID); deleted {
 		return listed, nil // it is collected after an undo
 	}
-	listed.found = found{partition: piece.Partition, collected: []command.CollectedObject{piece.Object()}}
+	listed.found = found{partition: piece.Partition, collected: piece.covered}
 	topic, live := img.HeadingByID(piece.Partition.ID)
 	if !live {
 		return listed, nil // it goes with the topic
@@ -124,7 +151,7 @@ func (c *Collector) listExpired(ctx context.Context, piece command.Garbage) (lis
 	if len(clusters) == 0 {
 		clusters = []kafka.UUID{c.options.ClusterID}
 	}
-	from, to := rangeOf(piece)
+	from, to := rangeOf(piece.Garbage)
 	start := c.logStart(piece.Partition)
 	for stage, kind := range kinds {
 		visit := func(object objectstore.ObjectInfo) error {
