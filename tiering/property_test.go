@@ -96,6 +96,15 @@ func compareRead(t *rapid.T, b *broker, req storage.RemoteReadRequest) {
 		t.Fatalf("remote read of %+v: %v", req, err)
 	}
 	defer got.Release()
+	// A remote read may continue with the next small objects, where a local one ends with its segment.
+	for rest := req; len(want.Data) > 0 && want.NextOffset < got.NextOffset; {
+		rest.Offset, rest.MaxBytes, rest.AtLeastOne = want.NextOffset, max(req.MaxBytes-len(want.Data), 0), false
+		more, _, err := b.fetch(context.Background(), rest)
+		if err != nil || len(more.Data) == 0 {
+			t.Fatalf("read of %+v ends at %d, but the local one at %d: %v", req, got.NextOffset, rest.Offset, err)
+		}
+		want.Data, want.NextOffset = append(want.Data, more.Data...), more.NextOffset
+	}
 	if got.FirstOffset != want.FirstOffset || got.NextOffset != want.NextOffset || !bytes.Equal(got.Data, want.Data) {
 		t.Fatalf("read of %+v: [%d, %d), %d bytes instead of [%d, %d), %d bytes", req, got.FirstOffset, got.NextOffset,
 			len(got.Data), want.FirstOffset, want.NextOffset, len(want.Data))

@@ -28,7 +28,9 @@ func TestPollsThatAreShorterThanARequestGetThereAllTheSame(t *testing.T) {
 		b.dropLocal()
 		b.close()
 		b = start(t, b.disks, b.setup) // nothing is in memory
-		b.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpGet), Then: objectstore.Delay(2 * time.Second)})
+
+		const delay = 2*time.Second + time.Millisecond // no response arrives at the instant at which a poll ends
+		b.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpGet), Then: objectstore.Delay(delay)})
 		polls := 0
 		for began := time.Now(); ; polls++ {
 			result, err := b.poll(0)
