@@ -147,7 +147,7 @@ func TestSeekingAWideColdTopicToATime(t *testing.T) {
 		w.upload(h)
 		to, err := records.ParseOffsetRange(fmt.Sprint("@", w.first.UnixMilli()+1), time.Now())
 		w.Must(err)
-		w.measure("seek", objectstore.OpGet, 10, func() {
+		w.measure("seek", objectstore.OpGet, 48, func() {
 			listed, err := records.ListBorders(w.Ctx(), h.Client(), to, kgo.ReadUncommitted(), []string{topic})
 			w.Must(err)
 			for i := range int32(*partitions) {

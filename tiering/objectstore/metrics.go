@@ -45,7 +45,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 		errors:   counter("errors_total", "Failed attempts, by the store's response.", "operation", "status"),
 		retries:  counter("retries_total", "Retries.", "operation"),
 		http:     counter("http_requests_total", "Requests sent, as a store bills them.", "request"),
-		repeats:  counter("repeated_reads_total", "Reads that got a second request because the first was unusually slow."),
+		repeats:  counter("repeated_reads_total", "Reads and listings that were repeated because they were unusually slow."),
 		credentialsFailures: counter("credentials_failures_total",
 			"Failed attempts to get credentials. The current credentials are used until they expire."),
 		credentialsExpire: prometheus.NewGaugeVec(prometheus.GaugeOpts{

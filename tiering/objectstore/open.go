@@ -141,7 +141,7 @@ func (s *Store) wrap(bucket Bucket, metrics *Metrics) {
 	scheduled := NewScheduled(NewInstrumented(bucket, s.label, metrics), s.limiter)
 	scheduled.onRepeat = func() { metrics.repeats.WithLabelValues(s.label).Inc() }
 	if s.s3 == nil { // a second read of a slow disk only adds to its queue
-		scheduled.repeats = nil
+		scheduled.reads, scheduled.listings = nil, nil
 	}
 	s.Bucket = NewPrefixed(NewRetrying(scheduled, s.retrier), s.folder)
 }

@@ -2,25 +2,25 @@ package objectstore
 
 import (
 	"context"
-	"sync"
+	"io/fs"
 	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// Scheduled is a bucket whose reads wait for a slot of a Limiter. It repeats a read whose first byte is unusually late,
-// uses the request that responds first, and cancels the other.
+// Scheduled is a bucket whose reads wait for a slot of a Limiter. It repeats a read or a listing whose first byte is
+// unusually late, uses the request that responds first, and cancels the other.
 type Scheduled struct {
 	Bucket
-	limiter  *Limiter
-	repeats  *repeats // nil repeats nothing
-	onRepeat func()
+	limiter         *Limiter
+	reads, listings *repeats // nil repeats nothing
+	onRepeat        func()
 }
 
 // NewScheduled wraps a bucket.
 func NewScheduled(bucket Bucket, limiter *Limiter) *Scheduled {
-	return &Scheduled{Bucket: bucket, limiter: limiter, repeats: &repeats{}, onRepeat: func() {}}
+	return &Scheduled{Bucket: bucket, limiter: limiter, reads: &repeats{}, listings: &repeats{}, onRepeat: func() {}}
 }
 
 // Unwrap returns the bucket, for VersionsOf.
@@ -44,64 +44,93 @@ func (s *Scheduled) Get(ctx context.Context, key string, offset int64, dst []byt
 	}
 	defer slot.Release()
 	ctx = context.WithValue(ctx, slotHolder{s.limiter}, true)
-	if s.repeats == nil || ctx.Value(noRepeatsKey{}) != nil {
+	if s.reads == nil || ctx.Value(noRepeatsKey{}) != nil {
 		return s.Bucket.Get(ctx, key, offset, dst)
 	}
 	return s.getOrRepeat(ctx, key, offset, dst)
 }
 
-// getOrRepeat returns only when both requests have ended, so nothing writes to dst afterwards.
+// getOrRepeat reads into memory of its own for the second request.
 func (s *Scheduled) getOrRepeat(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	var n [2]int
+	var data []byte
+	winner := s.race(ctx, s.reads, len(dst), func(c *contender) (err error) {
+		into := dst
+		if c.index > 0 {
+			data = make([]byte, len(dst))
+			into = data
+		}
+		n[c.index], err = s.Bucket.Get(c.ctx, key, offset, into)
+		return err
+	})
+	if winner.index > 0 {
+		copy(dst, data[:n[1]])
+	}
+	return n[winner.index], winner.err
+}
+
+// List implements Bucket. Its requests take their slots in the transport, because visit may call the bucket.
+func (s *Scheduled) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
+	if s.listings == nil {
+		return s.Bucket.List(ctx, prefix, startAfter, visit)
+	}
+	return s.race(ctx, s.listings, 0, func(c *contender) error {
+		return s.Bucket.List(c.ctx, prefix, startAfter, func(info ObjectInfo) error {
+			if !c.wins() {
+				return fs.SkipAll
+			}
+			return visit(info)
+		})
+	}).err
+}
+
+// race makes a request, and a second one if the first is unusually slow. It returns when both have ended.
+func (s *Scheduled) race(ctx context.Context, budget *repeats, bytes int, request func(*contender) error) *contender {
 	began := time.Now()
-	r := &race{decided: func() { s.repeats.observe(time.Since(began)) }}
+	r := &race{request: request, decided: func() { budget.observe(time.Since(began)) }}
 	first, second := r.enter(ctx), r.enter(ctx)
 	defer first.cancel()
 	defer second.cancel()
-
-	var repeating sync.WaitGroup
-	var data []byte // of the second request
-	if delay, known := s.repeats.delay(); known {
-		repeating.Add(1)
-		timer := time.AfterFunc(delay, func() {
-			defer repeating.Done()
-			data = s.repeat(second, key, offset, len(dst))
-		})
-		first.get(s.Bucket, key, offset, dst)
-		if timer.Stop() {
-			repeating.Done()
-		}
-		repeating.Wait()
-	} else {
-		first.get(s.Bucket, key, offset, dst)
+	delay, known := budget.delay()
+	if !known {
+		first.run()
+		return first
 	}
-	if r.winner.Load() == second {
-		return copy(dst, data[:second.n]), second.err
+	repeated := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(repeated)
+		s.repeat(second, budget, bytes)
+	})
+	if first.run(); !timer.Stop() {
+		<-repeated
 	}
-	return first.n, first.err
+	return r.winner.Load()
 }
 
-// repeat makes the second request of a read, if the first has not responded and the limits allow it.
-func (s *Scheduled) repeat(second *contender, key string, offset int64, size int) []byte {
+// repeat makes the second request, if the first has not responded and the limits allow it.
+func (s *Scheduled) repeat(second *contender, budget *repeats, bytes int) {
 	if second.ctx.Err() != nil {
-		return nil
+		return
 	}
 	slot := s.limiter.acquireSpare(FlowOf(second.ctx))
 	if slot == nil {
-		return nil
+		return
 	}
-	defer slot.Release()
-	if !s.repeats.begin(size) {
-		return nil
+	if bytes == 0 { // a listing takes a slot for each page
+		slot.Release()
+	} else {
+		defer slot.Release()
 	}
-	defer s.repeats.end(size)
-	s.onRepeat()
-	data := make([]byte, size)
-	second.get(s.Bucket, key, offset, data)
-	return data
+	if budget.begin(bytes) {
+		defer budget.end(bytes)
+		s.onRepeat()
+		second.run()
+	}
 }
 
 // race is won by the first request that reports progress or returns.
 type race struct {
+	request    func(*contender) error
 	decided    func()
 	contenders []*contender
 	winner     atomic.Pointer[contender]
@@ -109,32 +138,33 @@ type race struct {
 
 type contender struct {
 	race   *race
+	index  int
 	ctx    context.Context
 	cancel context.CancelFunc
-	n      int
 	err    error
 }
 
 func (r *race) enter(ctx context.Context) *contender {
-	c := &contender{race: r}
-	c.ctx, c.cancel = context.WithCancel(watchdog.OnProgress(ctx, c.responded))
+	c := &contender{race: r, index: len(r.contenders)}
+	c.ctx, c.cancel = context.WithCancel(watchdog.OnProgress(ctx, func() { c.wins() }))
 	r.contenders = append(r.contenders, c)
 	return c
 }
 
-func (c *contender) get(bucket Bucket, key string, offset int64, dst []byte) {
-	c.n, c.err = bucket.Get(c.ctx, key, offset, dst)
-	c.responded()
+func (c *contender) run() {
+	c.err = c.race.request(c)
+	c.wins()
 }
 
-func (c *contender) responded() {
-	if !c.race.winner.CompareAndSwap(nil, c) {
-		return
-	}
-	c.race.decided()
-	for _, other := range c.race.contenders {
-		if other != c {
-			other.cancel()
+// wins takes the race if it is still open, and reports whether this request is the winner.
+func (c *contender) wins() bool {
+	if c.race.winner.CompareAndSwap(nil, c) {
+		c.race.decided()
+		for _, other := range c.race.contenders {
+			if other != c {
+				other.cancel()
+			}
 		}
 	}
+	return c.race.winner.Load() == c
 }

@@ -98,6 +98,37 @@ func TestAnUnusuallySlowReadIsRepeated(t *testing.T) {
 	}
 }
 
+func TestAnUnusuallySlowListingIsRepeatedAndVisitsEachObjectOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduledStore(t)
+		list := func(faults ...Fault) time.Duration {
+			s.delay(faults...)
+			began, visits := time.Now(), 0
+			err := s.List(t.Context(), "", "", func(ObjectInfo) error {
+				visits++
+				time.Sleep(time.Second)
+				return nil
+			})
+			if err != nil || visits != 1 {
+				t.Errorf("%d visits: %v", visits, err)
+			}
+			return time.Since(began) - time.Second
+		}
+		for range 2 * readsPerRepeat {
+			list()
+		}
+		if calls := s.takeCalls(); calls != 2*readsPerRepeat {
+			t.Errorf("slow visits cause %d requests", calls)
+		}
+		if took := list(Delay(200 * time.Millisecond)); took != 90*time.Millisecond {
+			t.Errorf("with a faster second request, the listing takes %s", took)
+		}
+		if took := list(Delay(70 * time.Millisecond)); took != 70*time.Millisecond {
+			t.Errorf("with a slower second request, the listing takes %s", took)
+		}
+	})
+}
+
 func TestRepeatsAddAtMostFivePercent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScheduledStore(t)
