@@ -9,8 +9,12 @@ import (
 )
 
 // AsOpened puts a bucket behind the scheduling, timeouts and retries that one opened by its URL has.
-func AsOpened(bucket objectstore.Bucket) objectstore.Bucket {
+func AsOpened(bucket objectstore.Bucket) objectstore.Bucket { return AsOpenedWith(bucket, func() {}) }
+
+// AsOpenedWith is AsOpened with a function that is called for each repeated request.
+func AsOpenedWith(bucket objectstore.Bucket, onRepeat func()) objectstore.Bucket {
 	scheduled := objectstore.NewScheduled(timed{bucket}, objectstore.NewLimiter())
+	scheduled.OnRepeat = onRepeat
 	return objectstore.NewRetrying(scheduled, objectstore.NewRetrier(slog.New(slog.DiscardHandler),
 		rand.New(rand.NewPCG(1, 2)), objectstore.DefaultRetryPolicy()))
 }

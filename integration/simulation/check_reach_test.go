@@ -129,6 +129,7 @@ func rarePaths() []rarePath {
 		{name: restoredAgain},
 		{name: restoreInterrupted},
 		{name: lossReported},
+		{name: readRepeated},
 		{name: oldClusterStopped},
 		{name: "a reassignment was cancelled"},
 		{name: "the feature level was raised"},

@@ -21,6 +21,7 @@ func features() []part {
 		{name: "snapshots", chance: 0.6, begin: frequentSnapshots},
 		{name: "tiered-storage", chance: 0.8, begin: tieredStorage},
 		{name: "versioned-bucket", chance: 0.4, needs: []string{"tiered-storage"}, begin: versionedBucket},
+		{name: "distant-bucket", chance: 0.3, needs: []string{"tiered-storage"}, begin: distantBucket},
 		{name: "manifest-parts", chance: 0.6, needs: []string{"tiered-storage"}, begin: manifestParts},
 		{name: "retention", chance: 0.5, begin: shortRetention},
 		{name: "compaction", chance: 0.5, begin: compactedTopics},

@@ -86,7 +86,7 @@ func (p *process) dependencies(equipment []func(*node, *firn.Dependencies)) firn
 	for _, equip := range equipment {
 		equip(n, &dependencies)
 	}
-	dependencies.Bucket = machine.AsOpened(dependencies.Bucket)
+	dependencies.Bucket = machine.AsOpenedWith(dependencies.Bucket, func() { n.s.reach(readRepeated, 1) })
 	return dependencies
 }
 

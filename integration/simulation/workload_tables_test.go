@@ -108,7 +108,8 @@ func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result,
 	e := export.Export{
 		Source: &run.source, Lineage: run.source.Brokers, Table: &export.Table{Catalog: l.catalog(bucket)}, FS: files,
 		Scratch: "scratch", Runner: export.Runner{Host: a.path}, IsDead: func(export.Runner) bool { return ignoresClaim },
-		Note: a.tracef, Compaction: func(context.Context) (export.Compaction, error) { return export.Compaction{}, nil },
+		Overlap: oneOf(a.random, 0, 4),
+		Note:    a.tracef, Compaction: func(context.Context) (export.Compaction, error) { return export.Compaction{}, nil },
 	}
 	if l.plain {
 		e.Table, e.Ledger = nil, export.Ledger{Bucket: bucket}

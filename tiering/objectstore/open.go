@@ -139,7 +139,7 @@ func (s *Store) wrap(bucket Bucket, metrics *Metrics) {
 		metrics.retries.WithLabelValues(s.label, string(operation)).Inc()
 	}
 	scheduled := NewScheduled(NewInstrumented(bucket, s.label, metrics), s.limiter)
-	scheduled.onRepeat = func() { metrics.repeats.WithLabelValues(s.label).Inc() }
+	scheduled.OnRepeat = func() { metrics.repeats.WithLabelValues(s.label).Inc() }
 	if s.s3 == nil { // a second read of a slow disk only adds to its queue
 		scheduled.reads, scheduled.listings = nil, nil
 	}

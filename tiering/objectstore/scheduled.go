@@ -13,14 +13,16 @@ import (
 // unusually late, uses the request that responds first, and cancels the other.
 type Scheduled struct {
 	Bucket
+	// OnRepeat is called before each second request.
+	OnRepeat func()
+
 	limiter         *Limiter
 	reads, listings *repeats // nil repeats nothing
-	onRepeat        func()
 }
 
 // NewScheduled wraps a bucket.
 func NewScheduled(bucket Bucket, limiter *Limiter) *Scheduled {
-	return &Scheduled{Bucket: bucket, limiter: limiter, reads: &repeats{}, listings: &repeats{}, onRepeat: func() {}}
+	return &Scheduled{Bucket: bucket, limiter: limiter, reads: &repeats{}, listings: &repeats{}, OnRepeat: func() {}}
 }
 
 // Unwrap returns the bucket, for VersionsOf.
@@ -123,7 +125,7 @@ func (s *Scheduled) repeat(second *contender, budget *repeats, bytes int) {
 	}
 	if budget.begin(bytes) {
 		defer budget.end(bytes)
-		s.onRepeat()
+		s.OnRepeat()
 		second.run()
 	}
 }
