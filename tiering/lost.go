@@ -45,8 +45,8 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 		}
 		return nil, nil
 	}
-	for loss := range limit.Ordered(ctx, limit.Window[*upload.Task]{Items: lossesAtOnce}, limit.Each(tasks), read) {
-		if loss != nil {
+	for loss, err := range limit.Ordered(ctx, limit.Window[*upload.Task]{Items: lossesAtOnce}, limit.Each(tasks), read) {
+		if err == nil && loss != nil {
 			losses = append(losses, *loss)
 		}
 	}

@@ -17,11 +17,11 @@ func TestManifestsAreReadInParallel(t *testing.T) {
 		for range 64 {
 			last = w.add(0, 1)
 		}
-		expect := func(what string, most time.Duration, work func(iceberg.Catalog, *iceberg.Table)) {
+		expect := func(what string, most int, work func(iceberg.Catalog, *iceberg.Table)) {
 			catalog := iceberg.NewDirectory(iceberg.NewStorage("s3://lake/t", objectstore.NewFaulty(w.memory, nil,
 				objectstore.Rule{When: objectstore.Always(), Then: objectstore.Delay(roundTrip)})))
 			table, began := must(catalog.Load(t.Context())), time.Now()
-			if work(catalog, table); time.Since(began) > most*roundTrip {
+			if work(catalog, table); time.Since(began) > time.Duration(most)*roundTrip {
 				t.Errorf("%s takes %d round trips", what, time.Since(began)/roundTrip)
 			}
 		}

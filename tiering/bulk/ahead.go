@@ -35,14 +35,18 @@ func (r *Reader) withTails(ctx context.Context, ranges []Range) iter.Seq2[object
 func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
 	list := func(ctx context.Context, part Range) (objects []object, _ error) {
 		for o, err := range r.objectsOf(ctx, part) {
-			o.err = err
-			objects = append(objects, o)
+			if objects = append(objects, o); err != nil {
+				return objects, err // it belongs to the last object
+			}
 		}
 		return objects, nil
 	}
 	return func(yield func(object, error) bool) {
-		for objects := range limit.Ordered(ctx, limit.Window[Range]{Items: r.concurrency}, r.parts(ctx, ranges), list) {
-			for _, o := range objects {
+		for objects, err := range limit.Ordered(ctx, limit.Window[Range]{Items: r.concurrency}, r.parts(ctx, ranges), list) {
+			for i, o := range objects {
+				if i == len(objects)-1 {
+					o.err = err
+				}
 				if !yield(o, o.err) || o.err != nil {
 					return
 				}

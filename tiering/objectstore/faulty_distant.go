@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// Distant is a model of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms, 200 ms for one request in
-// a hundred, and 1 s for one in a thousand. Each request has DistantBytesPerSecond, and their sum has no limit.
+// Distant is a model of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms, 200 ms for one request
+// in a hundred, and 1 s for one in a thousand. Each request has DistantBytesPerSecond, without a limit on their sum.
 type Distant struct {
 	mu       sync.Mutex // guards the fields below
 	rng      *rand.Rand

@@ -77,8 +77,8 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 			p.add(jobs[next], len(jobs)-next)
 		}
 		object, err := p.oldest()
-		if errors.As(err, new(*damagedError)) && !job.Corrupt && t.maySalvage() == nil {
-			job.Corrupt = true // the next attempt opens the log again, and would not know that
+		if t.salvagesAtOnce(job, err) {
+			job.Corrupt = true
 			p.repeatOldest(job)
 			object, err = p.oldest()
 		}
@@ -101,6 +101,12 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 	}
 	commit.Done = true
 	return t.commitLast(ctx, commit)
+}
+
+// salvagesAtOnce reports whether a last upload repeats a job as corrupt. Its next attempt would open the log again, and
+// would not know of the damage.
+func (t *Task) salvagesAtOnce(job Job, err error) bool {
+	return errors.As(err, new(*damagedError)) && !job.Corrupt && t.maySalvage() == nil
 }
 
 var errIncomplete = errors.New("a corrupt segment cannot be uploaded")
