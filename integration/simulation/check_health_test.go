@@ -100,7 +100,13 @@ func stalledAt(p sampled) (highWatermark int64, stalled bool) {
 	if !led {
 		return -1, true
 	}
-	return leader.HighWatermark, leader.HighWatermark < leader.End || len(p.ISR) < minimumISR(p)
+	var others []*node // a follower that is cut off may have missed a change of min.insync.replicas
+	for _, r := range p.replicas {
+		if r.on != leader.on {
+			others = append(others, r.on)
+		}
+	}
+	return leader.HighWatermark, leader.HighWatermark < leader.End || len(p.ISR) < minimumISR(p, others...)
 }
 
 // expectCritical asks one broker about a stalled partition. The response counts if the stall outlasts it.
