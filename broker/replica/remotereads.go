@@ -13,6 +13,9 @@ const (
 	// fetch, but every consumer may have minRemoteReads, so that none waits for the others.
 	maxRemoteReads = 4096
 	minRemoteReads = 16
+	// A consumer that pipelines fetches gets further reads of one partition only while there are fewer than
+	// fewRemoteReads in all. Otherwise clients that read no responses would have a goroutine for each request.
+	fewRemoteReads = 256
 )
 
 // remoteReads are the remote reads of fetches that are in progress. A read outlives the fetch that started it, and the
@@ -78,7 +81,7 @@ func (r *remoteReads) add(consumer context.Context, p *Partition, read *remoteRe
 		return nil, true
 	case abandoned:
 		earlier.cancel()
-	case r.count >= maxRemoteReads && len(reads) >= minRemoteReads:
+	case earlier != nil && r.count >= fewRemoteReads, r.count >= maxRemoteReads && len(reads) >= minRemoteReads:
 		return nil, false
 	}
 	if r.consumers == nil {

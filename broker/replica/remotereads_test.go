@@ -50,6 +50,20 @@ func TestRemoteReadsAreBoundedAndEveryConsumerGetsSome(t *testing.T) {
 	}
 }
 
+func TestPipelinedFetchesOfOnePartitionStartFewRemoteReads(t *testing.T) {
+	var reads remoteReads
+	p, started := new(Partition), 0
+	for range 2 * maxRemoteReads {
+		waiting := &Fetch{cold: map[*Partition]*pendingRead{p: {}}}
+		if _, accepted := reads.add(t.Context(), p, &remoteRead{fetch: waiting}); accepted {
+			started++
+		}
+	}
+	if started != fewRemoteReads {
+		t.Errorf("%d reads have started, want %d", started, fewRemoteReads)
+	}
+}
+
 func TestAFetchWithRecordsWaitsOnlyBrieflyForThousandsOfRemoteReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, partitions := somePartitions(1)
