@@ -37,11 +37,13 @@ type connection struct {
 	requests int64  // that were handled
 	clientID string // of the last request
 	hurry    func() // of the reply to the last request; may be nil
-	queue    chan pendingReply
-	owed     atomic.Int64   // replies in the queue or being sent by the writer
-	unsent   []pendingReply // ready answers that the reader has not sent yet, see mayWait; empty while any are owed
-	writer   chan struct{}  // closed when the writer has ended; nil while there is none
-	holds    chan struct{}  // tells the writer, while it waits for memory, that the connection holds some; as writer
+	// afterProduce says that the previous request was a Produce request.
+	afterProduce bool
+	queue        chan pendingReply
+	owed         atomic.Int64   // replies in the queue or being sent by the writer
+	unsent       []pendingReply // ready answers that the reader has not sent yet, see mayWait; empty while any are owed
+	writer       chan struct{}  // closed when the writer has ended; nil while there is none
+	holds        chan struct{}  // tells the writer, while it waits for memory, that the connection holds some; as writer
 	// answers counts bytes of answers that wait in the queue, held those of all that are not yet sent.
 	answers *semaphore.Weighted
 	held    atomic.Int64
@@ -79,7 +81,7 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 		Context:  ctx,
 		Draining: s.draining,
 		SendHeld: func() { _ = c.sendUnsent() }, // a connection that fails is found out at its next use
-		Queued:   func() bool { return c.owed.Load() > 0 },
+		Queued:   func() bool { return c.afterProduce && c.owed.Load() > 0 },
 	}
 	c.metrics = s.metrics.listener(listenerName)
 	c.frames = frameReader{connection: c, lastRead: time.Now()}
@@ -261,7 +263,7 @@ func (c *connection) handle(frame frame) error {
 	pending := pendingReply{api: c.server.metrics.byAPI[req.Key]}
 	pending.times = times{waited: waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
 	pending.Reply, err = c.run(req)
-	c.hurry = pending.Hurry
+	c.hurry, c.afterProduce = pending.Hurry, req.Key == wire.KeyProduce
 	if req.FromFollower {
 		pending.api = c.server.metrics.followers
 	}

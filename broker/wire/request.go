@@ -38,7 +38,8 @@ type Conn struct {
 	// SendHeld sends the answers that the server holds back until the next one is ready. A handler that waits calls
 	// BeforeWait. Nil: nothing is held back.
 	SendHeld func()
-	// Queued reports whether a response would have to wait for that of an earlier request. Nil means never.
+	// Queued reports whether a response would have to wait for that of a Produce request just before it. Nil
+	// means never.
 	Queued func() bool
 	// Rights and Quotas are where the authorizer and the quotas remember what they have looked up for this connection.
 	Rights, Quotas atomic.Value
