@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // transactions has two producers write transactions over the shared partitions. The ledger checks their atomicity.
@@ -161,10 +163,17 @@ func (t *transactor) checkOffset(a *actor) {
 		offset, err = fetchOffset(a, admin, t.id)
 		return err
 	})
+	topic := a.sharedTopics()[0]
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
+	// A quorum recovery moves an offset back to the end of a partition that has lost its log.
+	capped := func(since time.Time) bool {
+		h := a.model.historyByID[kafka.TopicIDPartition{ID: kafka.TopicID(topic.id)}]
+		return h != nil && h.lost(offset, since) && (offset == 0 || !h.lost(offset-1, since))
+	}
 	for _, number := range t.offsets {
-		if txn := t.history[number]; int64(number) >= offset && !a.model.lostState(offsetsTopic, t.id, txn.begun) {
+		txn := t.history[number]
+		if int64(number) >= offset && !a.model.lostState(offsetsTopic, t.id, txn.begun) && !capped(txn.begun) {
 			txn.decide(a, int64(number) == offset, fmt.Sprintf("its group has offset %d", offset))
 		}
 	}
