@@ -68,6 +68,9 @@ type Rows struct {
 	misfits map[misfitPlace]*Misfit
 
 	declared *Column // of the last JSON value
+
+	notNull                    []Place
+	bytesBefore, scannedBefore int // the last row
 }
 
 // The leaves that follow the topic's.
@@ -91,7 +94,7 @@ var (
 func NewRows(schema Schema, topic string) *Rows {
 	r := &Rows{
 		bytes: []byte(topic), topicBytes: len(topic), misfits: map[misfitPlace]*Misfit{},
-		keyText: schema.TypeOf(Key) == String, valueText: schema.TypeOf(Value) == String,
+		keyText: schema.TypeOf(Key) == String, valueText: schema.TypeOf(Value) == String, notNull: schema.NotNull(),
 	}
 	root := &node{kind: Struct}
 	for i := range schema {
@@ -116,6 +119,7 @@ func (r *Rows) Add(record *Record) error {
 	if err := r.check(record); err != nil {
 		return err
 	}
+	r.bytesBefore, r.scannedBefore, r.misses = len(r.bytes), r.scanned, r.misses[:0]
 	if r.fields == nil {
 		r.put(r.value, r.optional(record.Value, Cell{}))
 	} else {
@@ -148,7 +152,7 @@ func (r *Rows) Add(record *Record) error {
 		r.put(r.topic+headerValueLeaf, r.optional(header.Value, Cell{Repetition: repetition, Definition: 1}))
 	}
 	r.Count++
-	return nil
+	return r.checkNotNull()
 }
 
 const microsPerMilli = 1000

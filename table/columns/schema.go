@@ -29,6 +29,7 @@ const (
 	Date           Type = "date"            // days since 1970
 	TimeOfDay      Type = "time"            // microseconds since midnight
 	LocalTimestamp Type = "local_timestamp" // microseconds, without a time zone
+	UUID           Type = "uuid"            // UUIDBytes, filled from text; only a table's owner creates such a column
 	Map            Type = "map"             // its two children are a required String, the key, and the value
 )
 
@@ -70,6 +71,12 @@ type Column struct {
 	Precision int  `json:"precision,omitempty"` // of a Decimal
 	Scale     int  `json:"scale,omitempty"`     // of a Decimal
 	Bounded   bool `json:"bounded,omitempty"`   // strings or bytes that need bounds although they may be long
+
+	// NotNull marks a column that a table requires although a record may lack it. Its cells have the levels of an
+	// optional column, and a record with a null for it is no row.
+	NotNull bool `json:"not_null,omitempty"`
+	// Unbound marks a column that a table's owner has created, until a field is found for it. See Schema.Bind.
+	Unbound bool `json:"unbound,omitempty"`
 
 	// Aliases are the names that schemas have had for the field, the newest first. Without them, that is Field.
 	Aliases []string `json:"aliases,omitempty"`
@@ -201,7 +208,7 @@ func (s Schema) checkFields(depth int) error {
 // isValid reports whether a column has a known type, and the children that the type requires.
 func (c *Column) isValid() bool {
 	switch c.Type {
-	case Boolean, Int, Long, Float, Double, Date, TimeOfDay, Timestamp, LocalTimestamp, String, Binary, JSON:
+	case Boolean, Int, Long, Float, Double, Date, TimeOfDay, Timestamp, LocalTimestamp, String, Binary, JSON, UUID:
 		return len(c.Children) == 0
 	case Decimal:
 		return len(c.Children) == 0 && max(c.Scale, 1) <= c.Precision && c.Precision <= MaxPrecision && c.Scale >= 0

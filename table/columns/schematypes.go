@@ -66,6 +66,8 @@ func (r *Rows) parseText(column *node, text []byte) (bits uint64, fits bool) {
 			}
 			return math.Float64bits(f), true
 		}
+	case UUID:
+		return r.parseUUID(text)
 	case Date:
 		t, err := time.Parse(time.DateOnly, string(text))
 		return uint64(t.UnixMicro() / microsPerDay), err == nil

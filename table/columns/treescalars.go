@@ -37,11 +37,14 @@ func (r *Rows) treeScalar(t *Tree, at int, n *node) (bits uint64, fits bool) {
 	case String:
 		return r.fromText(t.Content(at), n)
 	case Binary: // Avro promotes bytes to a string
-		if n.kind == Binary || n.kind == String && utf8.Valid(t.Content(at)) {
+		if n.kind == Binary || n.kind == String && utf8.Valid(t.Content(at)) ||
+			n.kind == UUID && len(t.Content(at)) == UUIDBytes {
 			return r.keep(t.Content(at)), true
 		}
 	case Decimal:
 		return r.fromDecimal(t.Content(at), d.Type.Scale, n)
+	case TimeOfDay:
+		return r.fromTimeOfDay(int64(d.Bits), d.Type.Unit, n)
 	case n.kind:
 		return r.fromCount(int64(d.Bits), d.Type.Unit, n)
 	}

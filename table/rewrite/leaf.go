@@ -124,6 +124,8 @@ func holds(column *columns.Column, source *parquet.Column) bool {
 		return kind == parquet.Float || kind == parquet.Double
 	case columns.Decimal:
 		return slices.Contains([]parquet.Kind{parquet.Int32, parquet.Int64, parquet.FixedLenByteArray}, kind)
+	case columns.UUID:
+		return kind == parquet.FixedLenByteArray && source.Type().Length() == columns.UUIDBytes
 	default:
 		return kind == parquet.ByteArray
 	}
@@ -177,7 +179,7 @@ func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value) {
 	case l.missing || value.IsNull():
 	case kind == columns.Decimal:
 		c.Bits = decimalBits(rows, value, l.column.Precision)
-	case value.Kind() == parquet.ByteArray:
+	case value.Kind() == parquet.ByteArray || kind == columns.UUID:
 		c.Bits = rows.Keep(value.ByteArray())
 	case kind == columns.Float:
 		c.Bits = uint64(math.Float32bits(value.Float()))

@@ -49,7 +49,7 @@ func (l *layout) addLeaves(c *columns.Column) {
 	}
 	if len(c.Children) == 0 {
 		l.isBytes = append(l.isBytes, c.Type == columns.String || c.Type == columns.Binary || c.Type == columns.JSON ||
-			c.Type == columns.Decimal && c.Precision > columns.LongPrecision)
+			c.Type == columns.UUID || c.Type == columns.Decimal && c.Precision > columns.LongPrecision)
 	}
 }
 

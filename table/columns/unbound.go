@@ -1,0 +1,58 @@
+package columns
+
+import (
+	"slices"
+	"strings"
+)
+
+// Bind returns the schema with a field for each Unbound column that has one among some fields. A field without a
+// column of its exact name takes one that it would collide with, as ORDER_ID or order-id takes order_id.
+func (s Schema) Bind(fields Schema) Schema {
+	bound, places := slices.Clone(s), s.match(fields)
+	for i, at := range places {
+		if at >= 0 {
+			bound[at].bindTo(&fields[i])
+		}
+	}
+	for i := range fields {
+		if field := &fields[i]; places[i] < 0 && bound.indexOf(field.Field) < 0 {
+			if at := slices.IndexFunc(bound, func(c Column) bool { return c.Unbound && c.IsNamed(field.Field) }); at >= 0 {
+				bound[at].Field = field.Field
+				bound[at].bindTo(field)
+			}
+		}
+	}
+	return bound
+}
+
+// IsNamed reports whether the column has the name that a field would get, in any letter case.
+func (c *Column) IsNamed(field string) bool {
+	return strings.EqualFold(c.Name, field) || strings.EqualFold(c.Name, portable(field))
+}
+
+func (c *Column) bindTo(field *Column) {
+	switch c.Unbound = false; {
+	case c.Type != field.Type || len(c.Children) == 0 || len(field.Children) == 0:
+	case c.Type == Struct:
+		c.Children = c.Children.Bind(field.Children)
+	default:
+		c.Children = slices.Clone(c.Children)
+		c.Children[len(c.Children)-1].bindTo(&field.Children[len(field.Children)-1])
+	}
+}
+
+// Outline returns the sample's fields for Bind, including those that are always null.
+func (s *Sample) Outline() Schema { return s.root.outline().Children }
+
+func (s *shape) outline() Column {
+	if s.element != nil && s.seen[List] >= s.seen[Struct] {
+		return ListOf(s.element.outline())
+	}
+	column := Column{Type: Struct}
+	for _, name := range s.names {
+		member := s.members[name].outline()
+		member.Field = name
+		column.Children = append(column.Children, member)
+	}
+	return column
+}
