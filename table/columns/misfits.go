@@ -17,26 +17,39 @@ const (
 	OtherFields = "*"
 )
 
-// Misfit counts the values of a field that are only in the column "other".
+// MisfitKind says what a table lacks. It is empty for values that are only in the column "other".
+type MisfitKind string
+
+// The other kinds.
+const (
+	Placeholder MisfitKind = "placeholder" // a row has Debezium's placeholder for an unchanged value
+	Unapplied   MisfitKind = "unapplied"   // a change of the source was not applied
+)
+
+// Misfit counts values or changes of a field that a table's columns lack.
 type Misfit struct {
-	Field  string `json:"field"`          // a path, such as items[].price
-	Type   Type   `json:"type,omitempty"` // of its column; empty if it has none
-	Values int64  `json:"values"`
-	Fits   Type   `json:"fits"` // a type for a column that would hold them
+	Field  string     `json:"field"`          // a path, such as items[].price
+	Type   Type       `json:"type,omitempty"` // of its column; empty if it has none
+	Values int64      `json:"values"`
+	Fits   Type       `json:"fits"` // a type for a column that would hold them
+	Kind   MisfitKind `json:"kind,omitempty"`
+	// Advice replaces the usual advice for the kind. A table stores it, so it must not quote a record.
+	Advice string `json:"advice,omitempty"`
 }
 
 // AddMisfit adds a count to a list that is sorted by field.
 func AddMisfit(list []Misfit, more Misfit) []Misfit {
 	at, found := slices.BinarySearchFunc(list, more, func(a, b Misfit) int {
-		return cmp.Or(strings.Compare(a.Field, b.Field), cmp.Compare(a.Type, b.Type))
+		return cmp.Or(strings.Compare(a.Field, b.Field), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Kind, b.Kind))
 	})
 	switch {
 	case found:
 		list[at].Values += more.Values
 		list[at].Fits = widen(list[at].Fits, more.Fits)
+		list[at].Advice = cmp.Or(more.Advice, list[at].Advice)
 		return list
 	case len(list) >= maxMisfits && more.Type == "" && more.Field != OtherFields:
-		return AddMisfit(list, Misfit{Field: OtherFields, Values: more.Values, Fits: JSON})
+		return AddMisfit(list, Misfit{Field: OtherFields, Values: more.Values, Fits: JSON, Kind: more.Kind})
 	}
 	return slices.Insert(list, at, more)
 }

@@ -189,7 +189,7 @@ func wholePosition(table *iceberg.Table) (map[string]string, error) {
 	case err != nil:
 		return nil, err
 	case p.plan != "":
-		return p.values(), nil
+		return carryMisfits(p.values(), table), nil
 	case table.Properties[keyPlan] != "":
 		return nil, errors.New("the table was rolled back to before its first export, and has not been written since")
 	}

@@ -78,7 +78,7 @@ func carriedPosition(table *iceberg.Table) (map[string]string, error) {
 	if err != nil || p.plan == "" {
 		return nil, err
 	}
-	return p.summary(nil), nil
+	return carryMisfits(p.summary(nil), table), nil
 }
 
 // oldestNeeded returns the newest snapshot of the main branch that has the position of all partitions, or 0.

@@ -313,7 +313,7 @@ func TestMisfitsAreReportedAndTypesCanBeDeclared(t *testing.T) {
 	c.export("run inferred --split 0", 0, `field "price": 2 values did not fit its column of type long`)
 	var done result
 	must(t, json.Unmarshal(c.export("commit inferred -f json", 0, `--types "price=double"`), &done))
-	if fmt.Sprint(done.Misfits) != "[{price long 2 double}]" {
+	if fmt.Sprint(done.Misfits) != "[{price long 2 double  }]" {
 		t.Errorf("misfits: %v", done.Misfits)
 	}
 	c.produce(c.client, 0, `{"price":0.25}`)

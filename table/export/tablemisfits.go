@@ -1,0 +1,84 @@
+package export
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// keyMisfits has all misfits of a table. Once there have been any, it is in the summary of each snapshot, so that it
+// follows a rollback, and in the properties, which outlast the snapshots.
+const keyMisfits = "firn.misfits"
+
+// MisfitsOf returns the misfits that a table's main branch has received, and that no repair has removed.
+func MisfitsOf(table *iceberg.Table) []columns.Misfit { return parseMisfits(misfitsText(table)) }
+
+func misfitsText(table *iceberg.Table) string {
+	if table == nil || table.Properties[keyMisfits] == "" {
+		return ""
+	}
+	var oldest int64
+	for s := range table.Ancestors() {
+		if text := s.Summary[keyMisfits]; text != "" {
+			return text
+		}
+		oldest = s.SequenceNumber
+	}
+	if slices.ContainsFunc(table.Snapshots, func(s *iceberg.Snapshot) bool {
+		return s.SequenceNumber > oldest && s.Summary[keyMisfits] != ""
+	}) {
+		return "[]" // it was rolled back to before the first
+	}
+	return table.Properties[keyMisfits]
+}
+
+func parseMisfits(text string) (list []columns.Misfit) {
+	if text != "" && json.Unmarshal([]byte(text), &list) != nil { // the table has had some, so it must not look complete
+		return []columns.Misfit{{Field: columns.OtherFields, Values: 1, Fits: columns.JSON}}
+	}
+	return list
+}
+
+// setMisfits has a change replace the misfits of a table.
+func setMisfits(change *iceberg.Change, table *iceberg.Table, list []columns.Misfit) {
+	list = slices.DeleteFunc(append([]columns.Misfit{}, list...), func(m columns.Misfit) bool { return m.Values <= 0 })
+	if len(list) == 0 && table.Properties[keyMisfits] == "" && change.Properties[keyMisfits] == "" {
+		return
+	}
+	text, _ := json.Marshal(list) // it cannot fail
+	change.Summary = overlay(change.Summary, map[string]string{keyMisfits: string(text)})
+	change.Properties = overlay(change.Properties, map[string]string{keyMisfits: string(text)})
+}
+
+// addMisfits has a change add to the misfits of a table, or to those that the change has set.
+func addMisfits(change *iceberg.Change, table *iceberg.Table, more []columns.Misfit) {
+	text, set := change.Properties[keyMisfits]
+	if !set {
+		text = misfitsText(table)
+	}
+	list := parseMisfits(text)
+	for _, m := range more {
+		list = columns.AddMisfit(list, m)
+	}
+	setMisfits(change, table, list)
+}
+
+// carryMisfits completes the summary of a snapshot that leaves the misfits as they are.
+func carryMisfits(summary map[string]string, table *iceberg.Table) map[string]string {
+	if text := misfitsText(table); text != "" {
+		summary[keyMisfits] = text
+	}
+	return summary
+}
+
+// overlay adds values to a map, which may be nil.
+func overlay(base, more map[string]string) map[string]string {
+	if base == nil {
+		return more
+	}
+	maps.Copy(base, more)
+	return base
+}
