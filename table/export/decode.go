@@ -34,7 +34,9 @@ func (p *Plan) decoder(ctx context.Context, schemas *typed.Schemas) upsert.Decod
 
 func (p *Plan) typedOptions() typed.Options {
 	key := cmp.Or(p.Columns.TypeOf(columns.Key), p.Layout.Bytes)
-	return typed.Options{Debezium: p.Layout.Mode == ModeDebezium, RawKeys: key == columns.Binary}
+	return typed.Options{
+		Debezium: p.Layout.Mode == ModeDebezium, RawKeys: key == columns.Binary, TextKeys: key == columns.String,
+	}
 }
 
 // sampled is what the sample of a plan shows.

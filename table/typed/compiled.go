@@ -22,6 +22,7 @@ const wholeValue = "value"
 // compiled is a schema that is prepared for decoding. It is safe for concurrent use.
 type compiled struct {
 	identity string // text and references
+	record   string // its name in subjects; see recordName
 	only     *root  // nil for Protobuf
 	protobuf *protoschema.Schema
 
@@ -45,7 +46,7 @@ func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*
 	if err != nil {
 		return nil, err
 	}
-	c := &compiled{identity: fmt.Sprint(stored.Text, stored.References)}
+	c := &compiled{identity: fmt.Sprint(stored.Text, stored.References), record: recordName(parsed.Kind(), stored.Text)}
 	switch parsed.Kind() {
 	case format.Protobuf:
 		c.protobuf, c.messages, c.roots = parsed.Protobuf(), protoCompiler{}, map[protoreflect.FullName]*root{}

@@ -27,6 +27,8 @@ type Options struct {
 	Debezium bool
 	// RawKeys leaves keys unchanged, even if they seem to have a schema id.
 	RawKeys bool
+	// TextKeys says that the keys' column is text, so that a Sample has no choice.
+	TextKeys bool
 }
 
 // Decoder decodes one record at a time.

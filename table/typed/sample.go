@@ -27,15 +27,24 @@ func (s *Schemas) Sample(ctx context.Context, options Options) *Sample {
 	return &Sample{decoder: s.Decoder(ctx, options)}
 }
 
-// Decode is Decoder.Decode.
+// Decode is Decoder.Decode, but takes a key that does not fit its apparent schema for binary data. A long can start
+// like a schema id, and Kafka Streams appends the start of a window to a key.
 func (s *Sample) Decode(record *columns.Record) (*connect.Event, error) {
 	event, err := s.decoder.Decode(record)
+	_, framed := keyFrame(record)
+	options := &s.decoder.options
+	undecoded := err != nil && framed && !EndsRun(err) && !options.RawKeys && !options.TextKeys
+	if undecoded {
+		options.RawKeys = true
+		event, err = s.decoder.Decode(record)
+		options.RawKeys = false
+	}
 	if err != nil {
 		return nil, err
 	}
-	if _, framed := keyFrame(record); framed {
+	if framed && !undecoded {
 		s.decodedKeys++
-	} else if !columns.IsText(record.Key) {
+	} else if undecoded || !columns.IsText(record.Key) {
 		s.binaryKeys++
 	}
 	used := s.decoder.used
@@ -77,7 +86,7 @@ func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
 		}
 	}
 	for _, t := range s.seen {
-		if !covered[t] { // it is deleted, so the others decide types and names
+		if !covered[t] { // it is deleted or has no subject, so the others decide types and names
 			fields = columns.Unite(fields, t.fields(s.decoder.options.Debezium))
 		}
 	}
@@ -85,28 +94,6 @@ func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
 		fields = columns.Unite(fields, r.fields(s.decoder.options.Debezium))
 	}
 	return fields, nil
-}
-
-// subjects returns the subjects of the sampled schemas. A schema of the topic's own subject counts only there: other
-// topics may have started with the same one and evolved differently.
-func (s *Sample) subjects(topic string) (subjects []string, shown map[string][]*usedType, err error) {
-	shown = map[string][]*usedType{}
-	for _, t := range s.seen {
-		names, err := s.decoder.schemas.source.Subjects(s.decoder.ctx, t.id)
-		if err != nil && !errors.Is(err, schema.ErrNotFound) {
-			return nil, nil, fmt.Errorf("read the subjects of schema %s from the registry: %w", t.id, err)
-		}
-		if own := topic + "-value"; slices.Contains(names, own) {
-			names = []string{own}
-		}
-		for _, name := range names {
-			if shown[name] == nil && len(subjects) < maxVersions {
-				subjects = append(subjects, name)
-			}
-			shown[name] = append(shown[name], t)
-		}
-	}
-	return subjects, shown, nil
 }
 
 // versions returns the last versions of a subject that can be used, the oldest first. It omits deleted versions after

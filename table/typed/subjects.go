@@ -1,0 +1,71 @@
+package typed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/jsontree"
+)
+
+// subjects returns the subjects whose versions shape the table, and the sampled types of each.
+func (s *Sample) subjects(topic string) (subjects []string, shown map[string][]*usedType, err error) {
+	shown = map[string][]*usedType{}
+	for _, t := range s.seen {
+		name, err := s.subjectOf(topic, t)
+		if err != nil && !errors.Is(err, schema.ErrNotFound) {
+			return nil, nil, fmt.Errorf("read the subjects of schema %s from the registry: %w", t.id, err)
+		}
+		if name != "" && shown[name] == nil && len(subjects) < maxVersions {
+			subjects = append(subjects, name)
+		}
+		shown[name] = append(shown[name], t)
+	}
+	return subjects, shown, nil
+}
+
+// subjectOf returns the subject under which a topic's producers have registered a type, or "" if that is in doubt.
+// Anybody can register the same schema under a subject of their own, and evolve it differently.
+func (s *Sample) subjectOf(topic string, t *usedType) (string, error) {
+	ctx, source := s.decoder.ctx, s.decoder.schemas.source
+	names, err := source.Subjects(ctx, t.id)
+	if err != nil {
+		return "", err
+	}
+	own := []string{topic + "-value"} // as by TopicNameStrategy, TopicRecordNameStrategy and RecordNameStrategy
+	if record := cmp.Or(string(t.name), t.schema.record); record != "" {
+		own = append(own, topic+"-"+record, record)
+	}
+	if at := slices.IndexFunc(own, func(name string) bool { return slices.Contains(names, name) }); at >= 0 {
+		return own[at], nil
+	}
+	if len(slices.Compact(slices.Clone(names))) != 1 {
+		return "", nil
+	}
+	// A copied or renamed topic has only another subject. If it has its own, the schema was deleted there.
+	for _, name := range own {
+		if versions, err := source.Versions(ctx, name); len(versions) > 0 || EndsRun(err) {
+			return "", err
+		}
+	}
+	return names[0], nil
+}
+
+// recordName returns the full name of an Avro schema or the title of a JSON Schema, or "".
+func recordName(kind, text string) string {
+	tree, _ := jsontree.Parse([]byte(text)) // Protobuf is no JSON
+	object, isObject := tree.(*jsontree.Object)
+	switch {
+	case !isObject:
+		return ""
+	case kind == format.JSON:
+		return object.String("title")
+	case object.String("namespace") == "" || strings.Contains(object.String("name"), "."):
+		return object.String("name")
+	}
+	return object.String("namespace") + "." + object.String("name")
+}
