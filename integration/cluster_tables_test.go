@@ -200,7 +200,7 @@ func TestTablesRequireReadAndBelongToOneTopic(t *testing.T) {
 		c.rejectsTable(alice, "belongs to another topic", "firn.export.table=web.s")
 		c.rejectsTable(c.admin(), "belongs to topic secret", "firn.export.table=web.s")
 		c.rejectsTable(alice, "firn.export.schema=connect", "firn.export.table=web.t", "firn.export.mode=debezium")
-		c.rejectsTable(alice, "partition.by=none", "firn.export.table=web.t", "firn.export.mode=upsert", "firn.export.partition.by=day")
+		c.rejectsTable(alice, "deletes requires firn.export.mode", "firn.export.table=web.t", "firn.export.deletes=rewrite")
 		both := try(c.admin().CreateTopics(c.context(), 1, 1, map[string]*string{"firn.export.table": new("twin.x")}, "a", "b")).orFail(t)
 		if (both["a"].Err == nil) == (both["b"].Err == nil) {
 			t.Errorf("two topics with one table in one request: %v, %v", both["a"].Err, both["b"].Err)

@@ -16,7 +16,7 @@ import (
 func checkLevels(img *image.Image, before, after map[string]string) error {
 	level := img.FeatureLevel(command.Feature)
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if needed := settings.LevelOf(name); needed > level && after[name] != before[name] {
+		if needed := settings.LevelIn(after, name); needed > level && after[name] != before[name] {
 			return fmt.Errorf("%s requires feature level %d, but the cluster is at level %d: upgrade all nodes, then run "+
 				"`%s`: %w", name, needed, level, command.RaiseCommand(needed), kafka.InvalidConfig)
 		}

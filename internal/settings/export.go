@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/firnlog/firn/internal/tableoption"
 )
 
 // The topic settings of a table that the cluster maintains. They require feature level 4.
@@ -26,24 +29,63 @@ const (
 const (
 	// exportLevel is command.Level4, which this package cannot import.
 	exportLevel = 4
+	// exportOptionsLevel is command.Level9. An older broker would ignore the options that came with it.
+	exportOptionsLevel = 9
 	// maxTableName is the longest name of a directory.
 	maxTableName = 255
 )
 
 func topicExportRows() []row {
-	return []row{
+	rows := []row{
 		{ExportTable, String, "", ClusterWide, tableName, Acts,
 			"NAMESPACE.TABLE of an Iceberg table that the cluster keeps current with the topic's records; empty for none. " +
 				"Setting it also requires Read on the topic. Requires feature level 4."},
-		{ExportSchema, String, "raw", ClusterWide, oneOf("raw", "infer", "connect", "registry"), Acts,
-			"The source of the table's columns: raw, infer, connect or registry, as with firn export --schema."},
-		{ExportMode, String, "append", ClusterWide, oneOf("append", "upsert", "debezium"), Acts,
-			"How records change the table: append, upsert or debezium, as with firn export --mode."},
-		{ExportPartitionBy, String, "none", ClusterWide, oneOf("none", "day"), Acts,
-			"The table's partitioning: none, or day for the UTC day of each record's timestamp."},
 		{ExportIntervalMs, Int, "60000", ClusterWide, atLeast(1000), Acts,
 			"Milliseconds between two exports to the table, at least 1000. Each one with new records commits a snapshot."},
 	}
+	for _, option := range tableoption.All() {
+		rows = append(rows, optionRow(option))
+	}
+	return rows
+}
+
+func optionRow(option tableoption.Option) row {
+	r := row{option.Setting(), String, option.Initial, ClusterWide, option.Validate, Acts,
+		"As firn export --" + strings.TrimSpace(option.Name+" "+strings.Join(option.Choices, "|")) + ": " +
+			strings.ReplaceAll(option.Help, "`", "") + "."}
+	if LevelOf(r.name) == exportLevel {
+		return r
+	}
+	r.standard, r.doc = "", r.doc+" Empty keeps what the table has"
+	if option.Initial != "" {
+		r.doc += ", initially " + option.Initial
+	}
+	r.doc += ". Requires feature level 9."
+	r.check = func(value string) error {
+		if value == "" {
+			return nil
+		}
+		return option.Validate(value)
+	}
+	return r
+}
+
+// isExportOption reports whether a setting is an option of a topic's table.
+func isExportOption(name string) bool {
+	return strings.HasPrefix(name, Prefix+"export.") &&
+		slices.ContainsFunc(tableoption.All(), func(o tableoption.Option) bool { return o.Setting() == name })
+}
+
+// LevelIn is LevelOf for the value that a setting has among some overrides.
+func LevelIn(overrides map[string]string, name string) int16 {
+	if name != ExportPartitionBy && name != ExportMode {
+		return LevelOf(name)
+	}
+	value := func(name string) string { return strings.TrimSpace(topicValue(name, overrides, NoBroker)) }
+	if by := value(ExportPartitionBy); by == tableoption.None || by == tableoption.Day && value(ExportMode) == "append" {
+		return exportLevel
+	}
+	return exportOptionsLevel
 }
 
 func exportRows() []row {
@@ -93,9 +135,21 @@ func ParseCatalog(value string) (string, error) {
 
 // Export describes the table of a topic. It is zero for a topic without one.
 type Export struct {
-	Table                     string // NAMESPACE.TABLE
-	Schema, Mode, PartitionBy string
-	Interval                  time.Duration
+	Table        string // NAMESPACE.TABLE
+	Schema, Mode string
+	// Encoded has the options that are set, as a URL's query so that an Export is comparable.
+	Encoded  string
+	Interval time.Duration
+}
+
+// Options returns the values of the table's options by their names in tableoption. It omits those that the table keeps.
+func (e Export) Options() map[string]string {
+	options := map[string]string{tableoption.Schema: e.Schema, tableoption.Mode: e.Mode}
+	query, _ := url.ParseQuery(e.Encoded) // ExportOf has encoded it
+	for name := range query {
+		options[name] = query.Get(name)
+	}
+	return options
 }
 
 // ExportOf returns the table of a topic with these overrides.
@@ -106,8 +160,15 @@ func ExportOf(overrides map[string]string) Export {
 	}
 	value := func(name string) string { return strings.TrimSpace(topicValue(name, overrides, NoBroker)) }
 	ms, _ := ParseLong(value(ExportIntervalMs)) // validated when it was set
+	query := url.Values{}
+	for _, option := range tableoption.All() {
+		name := option.Setting()
+		if set := strings.TrimSpace(overrides[name]); set != "" && name != ExportSchema && name != ExportMode {
+			query.Set(option.Name, set)
+		}
+	}
 	return Export{
-		Table: table, Schema: value(ExportSchema), Mode: value(ExportMode), PartitionBy: value(ExportPartitionBy),
+		Table: table, Schema: value(ExportSchema), Mode: value(ExportMode), Encoded: query.Encode(),
 		Interval: time.Duration(ms) * time.Millisecond,
 	}
 }
@@ -123,9 +184,11 @@ func (e Export) Check(broker BrokerLookup, nodes int) error {
 		value, explicit := broker(name)
 		return explicit && value != ""
 	}
-	switch {
-	case e.Mode != "append" && e.PartitionBy != "none":
-		return invalid("%s=%s requires %s=none: a key's new row may be of another day", ExportMode, e.Mode, ExportPartitionBy)
+	switch options := e.Options(); {
+	case options[tableoption.Deletes] != "" && e.Mode == "append":
+		return invalid("firn.export.deletes requires %s=upsert or debezium", ExportMode)
+	case options[tableoption.Types] != "" && e.Schema != "infer":
+		return invalid("firn.export.types requires %s=infer", ExportSchema)
 	case e.Mode == "debezium" && e.Schema == "raw":
 		return invalid("%s=debezium requires %s=connect, registry or infer", ExportMode, ExportSchema)
 	case nodes > 1 && !isSet("firn.object.store") && !isSet(ExportWarehouse) && !isSet(ExportCatalog):

@@ -19,7 +19,7 @@ func TestTableNames(t *testing.T) {
 }
 
 func TestATableHasDefaultsAndNeedsAName(t *testing.T) {
-	if got := ExportOf(map[string]string{ExportTable: " a.b"}); got != (Export{"a.b", "raw", "append", "none", time.Minute}) {
+	if got := ExportOf(map[string]string{ExportTable: " a.b"}); got != (Export{"a.b", "raw", "append", "", time.Minute}) {
 		t.Errorf("with only a name: %+v", got)
 	}
 	if got := ExportOf(map[string]string{ExportMode: "upsert"}); got != (Export{}) {
@@ -50,6 +50,23 @@ func TestWarehouseAndCatalogTakeNoCredentials(t *testing.T) {
 	for value, valid := range map[string]bool{"https://c": true, "/etc/c@1": true, "thrift://c": false, "http://a:hush@c": false} {
 		if _, err := ParseCatalog(value); (err == nil) != valid {
 			t.Errorf("catalog %s: %v", value, err)
+		}
+	}
+}
+
+func TestOptionsThatAnOlderBrokerIgnoresRequireTheirLevel(t *testing.T) {
+	for list, want := range map[string]int16{
+		"partition.by=day": 4, "mode=upsert": 4, "partition.by=day(at)": 9, "mode=upsert partition.by=day": 9, "bytes=binary": 9,
+	} {
+		overrides := map[string]string{}
+		for item := range strings.FieldsSeq(list) {
+			name, value, _ := strings.Cut(item, "=")
+			overrides["firn.export."+name] = value
+		}
+		for name := range overrides {
+			if got, err := LevelIn(overrides, name), CheckTopic(overrides); got != want || err != nil {
+				t.Errorf("%s in %s: level %d, %v", name, list, got, err)
+			}
 		}
 	}
 }

@@ -25,6 +25,9 @@ func LevelOf(name string) int16 {
 	case RemoteRollMs:
 		return attachLevel
 	}
+	if isExportOption(name) {
+		return exportOptionsLevel
+	}
 	return 0
 }
 

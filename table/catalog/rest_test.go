@@ -90,7 +90,7 @@ func (s *site) tryOpen(options Options) (*Handle, error) {
 }
 
 func definition() iceberg.Definition {
-	return iceberg.Definition{DayColumn: "time", Fields: []iceberg.Field{{Name: "time", Type: iceberg.TimestampTZ}}}
+	return iceberg.Definition{Partitions: []iceberg.PartitionTerm{{Column: "time", Transform: "day"}}, Fields: []iceberg.Field{{Name: "time", Type: iceberg.TimestampTZ}}}
 }
 
 // open returns the table web.flights, which it creates if needed.
@@ -109,7 +109,7 @@ func appendOnce(ctx context.Context, catalog iceberg.Catalog, name string) (*ice
 			}
 		}
 		return &iceberg.Change{
-			Add:     []iceberg.DataFile{{Path: t.Storage.Path("data/" + name), Rows: 1, Size: 1, Day: new(int32(1))}},
+			Add:     []iceberg.DataFile{{Path: t.Storage.Path("data/" + name), Rows: 1, Size: 1, SpecID: t.DefaultSpecID, Values: iceberg.DayTuple(new(int32(1)))}},
 			Summary: map[string]string{"name": name},
 		}, nil
 	})
@@ -150,7 +150,7 @@ func TestCreatesNamespacesAndTakesTheCatalogsFieldIDs(t *testing.T) {
 	}
 	must(iceberg.LoadOrCreate(t.Context(), handle, definition()))
 	table := must(iceberg.EvolveSchema(t.Context(), handle, []iceberg.Field{{Name: "n", Type: iceberg.Long}}, nil))
-	if must(table.DayColumn()) != 101 || table.Schema().Find("n").ID != 102 || handle.URI != s.url {
+	if table.Spec(table.DefaultSpecID).Fields[0].SourceID != 101 || table.Schema().Find("n").ID != 102 || handle.URI != s.url {
 		t.Errorf("schema %+v, URI %s", table.Schema(), handle.URI)
 	}
 	must(appendOnce(t.Context(), handle, "a"))

@@ -215,8 +215,8 @@ func TestValuesThatAreOnlyInOtherAreCounted(t *testing.T) {
 		rows.Add(&Record{Value: []byte(value)})
 		rows.Reset()
 	}
-	want := []Misfit{{"f", Double, 1, JSON}, {"l[].m[]", Long, 2, Double}, {"l[].new", "", 1, Boolean}, {"n", Long, 2, Double},
-		{"o.b", Boolean, 1, JSON}, {"o.c", "", 2, String}, {"t", Timestamp, 1, String}}
+	want := []Misfit{{"f", Double, 1, JSON, "", ""}, {"l[].m[]", Long, 2, Double, "", ""}, {"l[].new", "", 1, Boolean, "", ""}, {"n", Long, 2, Double, "", ""},
+		{"o.b", Boolean, 1, JSON, "", ""}, {"o.c", "", 2, String, "", ""}, {"t", Timestamp, 1, String, "", ""}}
 	if got := rows.TakeMisfits(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -269,7 +269,7 @@ func declared(t *testing.T, schema Schema, list string, values []string) (text s
 	for _, value := range values {
 		sample.SeeFields([]byte(value))
 	}
-	types, err := ParseTypes(strings.Split(list, ","))
+	types, err := ParseTypes(list)
 	if err != nil {
 		return err.Error()
 	}

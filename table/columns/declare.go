@@ -5,32 +5,21 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/internal/tableoption"
 )
 
 // elementPath follows the path of a list to name its elements.
 const elementPath = "[]"
 
-// ParseTypes reads a list of FIELD=TYPE.
-func ParseTypes(list []string) (map[string]Type, error) {
-	known := map[string]Type{
-		"boolean": Boolean, "long": Long, "double": Double, "timestamp": Timestamp, "string": String, "json": JSON,
-		"text": String, "number": Double, // as in firn import
+// ParseTypes reads FIELD=TYPE,…
+func ParseTypes(list string) (map[string]Type, error) {
+	names, err := tableoption.ParseTypes(list)
+	types := map[string]Type{}
+	for field, name := range names {
+		types[field] = Type(name)
 	}
-	var types map[string]Type
-	for _, item := range list {
-		at := strings.LastIndexByte(item, '=')
-		field, kind := strings.TrimSpace(item[:max(at, 0)]), known[strings.ToLower(strings.TrimSpace(item[at+1:]))]
-		switch {
-		case field == "" || kind == "":
-			return nil, fmt.Errorf("%q is not FIELD=TYPE with the type boolean, long, double, timestamp, text or json", item)
-		case cmp.Or(types[field], kind) != kind:
-			return nil, fmt.Errorf("field %s has two types", field)
-		case types == nil:
-			types = map[string]Type{}
-		}
-		types[field] = kind
-	}
-	return types, nil
+	return types, err
 }
 
 // Declare makes Extend give a field a column of a type, whatever the sample shows. Call it after SeeFields. The field

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/table/parquetfile"
 )
 
-// Describe returns the manifest entry of a data file. The caller sets its Day.
+// Describe returns the manifest entry of a data file. The caller sets its partition.
 func Describe(stats parquetfile.Stats, path string, size int64) iceberg.DataFile {
 	file := iceberg.DataFile{
 		Path: path, Rows: stats.Rows, Size: size, ValueCounts: map[int]int64{}, NullCounts: map[int]int64{},
@@ -28,7 +28,7 @@ func Fields(schema columns.Schema) []iceberg.Field {
 	var fields []iceberg.Field
 	for _, c := range schema {
 		fields = append(fields, iceberg.Field{
-			ID: c.ID, Name: c.Name, Required: c.Required, Type: TypeOf(&c), Children: Fields(c.Children),
+			ID: c.ID, Name: c.Name, Required: c.Required || c.NotNull, Type: TypeOf(&c), Children: Fields(c.Children),
 		})
 	}
 	return fields
@@ -50,13 +50,13 @@ func TypeOf(column *columns.Column) string {
 }
 
 // Columns returns all columns of a table, each as the field of its own name. It fails for a type that firn cannot
-// write, such as uuid.
+// write, such as fixed.
 func Columns(fields []iceberg.Field) (schema columns.Schema, err error) {
 	for _, f := range fields {
 		c := columns.Column{ID: f.ID, Name: f.Name, Field: f.Name, Required: f.Required, Type: columns.Type(f.Type)}
 		switch f.Type {
 		case iceberg.Boolean, iceberg.Int, iceberg.Long, iceberg.Float, iceberg.Double, iceberg.Date, iceberg.Time,
-			iceberg.String, iceberg.Binary, iceberg.Struct, iceberg.List, iceberg.Map:
+			iceberg.String, iceberg.Binary, iceberg.UUID, iceberg.Struct, iceberg.List, iceberg.Map:
 		case iceberg.TimestampTZ:
 			c.Type = columns.Timestamp
 		case iceberg.Timestamp:

@@ -225,7 +225,7 @@ func (e *Export) accept(last *Plan, request Request) error {
 
 func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Request) (plan *Plan, err error) {
 	if plan, err = e.planNext(ctx, topic, last, request); err != nil || plan.Number == 0 {
-		if topic.Release(); err == nil && e.Table != nil && last != nil && plan.Layout.Maintain != last.Layout.Maintain {
+		if topic.Release(); err == nil {
 			err = e.Table.remember(ctx, plan)
 		}
 		return plan, err
@@ -237,6 +237,7 @@ func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Req
 	for _, field := range plan.Unseen {
 		e.note("--types: no sampled record has the field %s; its column is null unless other records have it", field)
 	}
+	e.noteColumns(last, plan)
 	err = e.Destination().Begin(ctx, plan, topic.Pin())
 	if errors.Is(err, ErrBusy) || err != nil && plan.Table != nil && plan.Table.UUID == "" { // else it may be recorded
 		topic.Release()

@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/table/spill"
 )
 
-// day counts days of UTC from the year 1 on. For an Iceberg table it counts from 1970, or is noDay.
+// day counts days of UTC from the year 1 on. For an Iceberg table it counts from 1970, or is noDay. With
+// partitions by fields, it is a number of fieldPartitions.
 type day int32
 
 const (
@@ -72,8 +73,10 @@ func byDayAndPlace(a, b stretch) int {
 	return cmp.Or(cmp.Compare(a.day, b.day), cmp.Compare(a.start, b.start))
 }
 
-func (l *laterDays) add(r *columns.Record) error {
-	d, start := l.dayOf(r.Timestamp), int64(len(l.memory))
+func (l *laterDays) add(r *columns.Record) error { return l.addTo(l.dayOf(r.Timestamp), r) }
+
+func (l *laterDays) addTo(d day, r *columns.Record) error {
+	start := int64(len(l.memory))
 	if n := len(l.runs); n == 0 || l.runs[n-1].day != d || start-l.runs[n-1].start >= blockBytes {
 		l.runs = append(l.runs, stretch{day: d, start: start})
 	}

@@ -37,6 +37,7 @@ type job struct {
 	writer     *parquetfile.Writer
 	file, dead spill.File
 	later      laterDays
+	byFields   fieldPartitions             // without a Partitioner unless the layout has such partitions
 	decoder    upsert.Decoder              // nil if values are used as they are
 	divert     func(*columns.Record) error // if it is set, it gets the records in place of the rows
 
@@ -63,6 +64,9 @@ func newJob(e *Export, plan *Plan, decoder upsert.Decoder) (*job, error) {
 	if plan.Layout.Schema == SchemaConnect || plan.Layout.Schema == SchemaRegistry {
 		j.decoder = decoder
 	}
+	if err == nil && plan.Table != nil && plan.Layout.byFields() {
+		j.byFields.Partitioner, err = datafile.NewPartitioner(e.Table.loaded.Metadata, plan.Table.SpecID, plan.Columns)
+	}
 	return j, err
 }
 
@@ -74,6 +78,7 @@ func (j *job) close() {
 
 // write makes the files of a range. The small ones may not be published yet.
 func (j *job) write(ctx context.Context, r Range, read rangeReader) (output, error) {
+	j.byFields.reset()
 	if err := j.read(r, read); err != nil {
 		return output{}, err
 	}
@@ -133,7 +138,7 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 	return it.Err()
 }
 
-// add makes a row of a record, or a dead letter, or keeps it for its own day.
+// add makes a row of a record, or a dead letter, or keeps it for the file of its own partition.
 func (j *job) add(r *columns.Record) error {
 	if j.divert != nil {
 		return j.divert(r)
@@ -144,7 +149,17 @@ func (j *job) add(r *columns.Record) error {
 	if reason := j.addRow(r); reason != nil {
 		return j.reject(r, reason)
 	}
-	if !j.open {
+	if j.byFields.Partitioner != nil {
+		switch number, err := j.byFields.numberOfLast(j.rows); {
+		case err != nil:
+			return err
+		case !j.open:
+			j.beginFile(number)
+		case number != j.day:
+			j.rows.DropLast()
+			return j.later.addTo(number, r)
+		}
+	} else if !j.open {
 		j.beginFile(j.later.dayOf(r.Timestamp))
 	}
 	if j.rows.Count < lotRows && j.rows.Size() < lotBytes {
@@ -213,7 +228,9 @@ func (j *job) listFile() (key string) {
 		j.checksum.Sum32())
 	file := datafile.Describe(j.writer.Stats(), j.Table.loaded.Storage.Path(key), j.file.Size())
 	if j.byDay && j.day != noDay {
-		file.Day = new(int32(j.day))
+		file.ReceiptDay = new(int32(j.day))
+	} else if j.byFields.Partitioner != nil {
+		file.Values = j.byFields.values[j.day]
 	}
 	j.made.DataFiles = append(j.made.DataFiles, file)
 	return key

@@ -52,38 +52,6 @@ type Plan struct {
 	Unseen []string `json:"-"`
 }
 
-// Layout is how a table is written. In a request, an empty field means: as before.
-type Layout struct {
-	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer, SchemaConnect or SchemaRegistry
-	PartitionBy string       `json:"partition_by"`    // ByNothing or ByDay
-	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
-	Compression string       `json:"compression"`
-	// Types are the types that the user has declared, by field. A request adds to those of the table.
-	Types map[string]columns.Type `json:"types,omitempty"`
-	// Maintain is "false" if an Iceberg table is left to others to maintain.
-	Maintain string `json:"maintain,omitempty"`
-	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
-	Deletes  string `json:"deletes,omitempty"` // in a table, empty means DeletesPosition
-	// NamedRegistry is set once a run has been given a registry. Later runs must not default to the cluster's own.
-	NamedRegistry bool `json:"named_registry,omitempty"`
-}
-
-// The values of a Layout.
-const (
-	SchemaRaw   = "raw"
-	SchemaInfer = "infer"
-	ByNothing   = "none"
-	ByDay       = "day"
-
-	SchemaConnect   = "connect"
-	SchemaRegistry  = "registry"
-	ModeAppend      = "append"
-	ModeUpsert      = "upsert"
-	ModeDebezium    = "debezium"
-	DeletesPosition = "position"
-	DeletesRewrite  = "rewrite"
-)
-
 // Split is the work of one task: one large range, or small ones of several partitions.
 type Split struct {
 	N      int     `json:"n"`

@@ -83,6 +83,9 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err := plan.settleColumns(seen, e.Table); err != nil {
 		return nil, err
 	}
+	if err := e.checkRequired(ctx, last, plan, glances); err != nil {
+		return nil, err
+	}
 	var sized [][]Range
 	window := limit.Window[Range]{Items: objectstore.MaxRequests}
 	for objects, err := range limit.Ordered(ctx, window, limit.Each(ranges), e.Source.Objects) {
@@ -105,24 +108,9 @@ func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, 
 		return last, e.Ledger.checkNoFiles(ctx, request.TopicID.Hex())
 	}
 	if last.Table = new(TablePlan); e.Table.loaded != nil {
-		last.Layout.PartitionBy, err = e.Table.partitionBy()
+		err = e.Table.readPartitioning(last)
 	}
 	return last, err
-}
-
-func (l Layout) or(before Layout) Layout {
-	types := before.Types
-	if len(l.Types) > 0 {
-		types = map[string]columns.Type{}
-		maps.Copy(types, before.Types)
-		maps.Copy(types, l.Types)
-	}
-	return Layout{
-		Schema: cmp.Or(l.Schema, before.Schema), PartitionBy: cmp.Or(l.PartitionBy, before.PartitionBy),
-		Bytes: cmp.Or(l.Bytes, before.Bytes), Compression: cmp.Or(l.Compression, before.Compression), Types: types,
-		Maintain: cmp.Or(l.Maintain, before.Maintain), Mode: cmp.Or(l.Mode, before.Mode),
-		Deletes: cmp.Or(l.Deletes, before.Deletes), NamedRegistry: l.NamedRegistry || before.NamedRegistry,
-	}
 }
 
 // ErrOtherTopic starts the error for a destination that belongs to another topic. That topic's name follows.
@@ -136,7 +124,11 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 		return fmt.Errorf("%w %s: export %s to %s", ErrOtherTopic, p.Topic, topic, p.elsewhere())
 	case layout.Schema != p.Layout.Schema:
 		return fmt.Errorf("the table was created with --schema %s: %s", p.Layout.Schema, advice)
-	case layout.PartitionBy != p.Layout.PartitionBy:
+	case p.Table == nil && layout.byFields():
+		return fmt.Errorf("--partition-by %s requires an Iceberg table: plain files have none or day", layout.PartitionBy)
+	case p.Table == nil && len(layout.Properties) > 0:
+		return errors.New("--properties requires an Iceberg table: add --iceberg")
+	case !p.acceptsPartitioning(layout.PartitionBy):
 		return fmt.Errorf("the table was created with --partition-by %s: %s", p.Layout.PartitionBy, advice)
 	case layout.NamedRegistry && layout.Schema != SchemaRegistry:
 		return errors.New("--registry requires --schema registry")
@@ -213,6 +205,7 @@ func (p *Plan) settleColumns(seen *sampled, table *Table) (err error) {
 	if first && fields != nil {
 		p.Columns = p.Layout.firstColumns(seen, fields)
 	}
+	p.bindFields(seen)
 	if p.Unseen, err = declare(sample, p.Columns, p.Layout.Types); err != nil {
 		return err
 	}

@@ -46,6 +46,10 @@ type TablePlan struct {
 	Next      Marks `json:"next"` // after it, of all partitions
 	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
 	Diverged []Range `json:"diverged,omitempty"`
+	// SpecID is the partition spec of the plan's files.
+	SpecID int `json:"spec_id,omitempty"`
+
+	awaitsPartitions bool // the table does not have those of its layout yet
 }
 
 // IsOwn reports whether an export has written to a table.
@@ -134,8 +138,7 @@ func (t *Table) committed() (*Plan, error) {
 			"another table", key.Name)
 	}
 	last.Columns = adopt(matchColumns(last.Columns, t.fields(), false), t.fields())
-	last.Layout.PartitionBy, err = t.partitionBy()
-	return last, err
+	return last, t.readPartitioning(last)
 }
 
 // fields returns the table's columns; none if it does not exist.
@@ -144,13 +147,6 @@ func (t *Table) fields() []iceberg.Field {
 		return nil
 	}
 	return t.loaded.Schema().Fields
-}
-
-func (t *Table) partitionBy() (string, error) {
-	if day, err := t.loaded.DayColumn(); err != nil || day == 0 {
-		return ByNothing, err
-	}
-	return ByDay, nil
 }
 
 // options returns the properties in which a table remembers how a plan was written.
@@ -169,8 +165,8 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	for i := range definition.Fields {
 		definition.Fields[i].Required = false
 	}
-	if plan.Layout.PartitionBy == ByDay {
-		definition.DayColumn = plan.tableColumns().Of(columns.Time).Name
+	if err := t.definePartitions(plan, &definition); err != nil {
+		return err
 	}
 	table, err := iceberg.LoadOrCreate(ctx, t.Catalog, definition)
 	if err != nil {
@@ -185,14 +181,17 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 		table.Properties[keyLayout] != definition.Properties[keyLayout]):
 		return fmt.Errorf("%w: it has just been created", errStale)
 	}
-	if err := checkPartitions(table, plan); err != nil {
-		return err
-	}
-	wanted := wantedFields(plan.tableColumns(), table.Schema().Fields)
+	wanted := plan.neededFields(table.Schema().Fields)
 	if table, err = iceberg.EvolveSchema(ctx, t.Catalog, wanted, plan.options()); err != nil {
 		return err
 	}
-	t.loaded = table
+	if table, err = t.partition(ctx, table, definition.Partitions); err != nil {
+		return err
+	}
+	t.loaded, plan.Table.SpecID = table, table.DefaultSpecID
+	if err := t.remember(ctx, plan); err != nil {
+		return err
+	}
 	plan.Table.UUID, plan.Columns = table.UUID, matchColumns(plan.Columns, t.fields(), false)
 	if !hasIDs(plan.Columns) {
 		return fmt.Errorf("%w: its columns have changed", errStale)
@@ -215,28 +214,6 @@ func (t *Table) dropForeign(ctx context.Context, plan *Plan) error {
 	return t.drop(ctx, open)
 }
 
-// remember stores the options of a plan that has nothing to commit.
-func (t *Table) remember(ctx context.Context, plan *Plan) error {
-	_, err := iceberg.EvolveSchema(ctx, t.Catalog, t.fields(), map[string]string{keyLayout: plan.options()[keyLayout]})
-	return err
-}
-
-// checkPartitions rejects a table that is not partitioned as the plan's files are.
-func checkPartitions(table *iceberg.Table, plan *Plan) error {
-	day, err := table.DayColumn()
-	if err != nil {
-		return err
-	}
-	timestamp := matchColumns(plan.tableColumns(), table.Schema().Fields, false).Of(columns.Time)
-	switch {
-	case day != 0 && day != timestamp.ID:
-		return fmt.Errorf("the table is partitioned by the day of another column than %s: use another table", timestamp.Name)
-	case (day != 0) != (plan.Layout.PartitionBy == ByDay):
-		return fmt.Errorf("%w: its partitioning has changed", errStale)
-	}
-	return nil
-}
-
 // checkFit rejects an open plan whose files must not be added to a table, whatever its position.
 func checkFit(table *iceberg.Table, plan *Plan) error {
 	switch {
@@ -244,8 +221,10 @@ func checkFit(table *iceberg.Table, plan *Plan) error {
 		return fmt.Errorf("%w: it was dropped and recreated", errStale)
 	case wasCommitted(table, plan.ID): // expiry is about to delete its files
 		return fmt.Errorf("%w: it was rolled back", errStale)
+	case table.DefaultSpecID != plan.Table.SpecID:
+		return errRepartitioned
 	}
-	return checkPartitions(table, plan)
+	return nil
 }
 
 // Find returns the plan with an id, or without one the newest, and reports whether it is committed. It returns nil if

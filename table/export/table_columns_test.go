@@ -91,7 +91,7 @@ func TestColumnsFollowWhatOtherEnginesDoToTheSchema(t *testing.T) {
 		s.Fields = slices.DeleteFunc(s.Fields, func(f iceberg.Field) bool {
 			return f.Name == "dropped" || f.Name == "gone" || f.Name == "kafka_headers"
 		})
-		s.Fields = append(s.Fields, iceberg.Field{ID: 101, Name: "small", Type: iceberg.Int}, iceberg.Field{ID: 102, Name: "id", Type: iceberg.UUID})
+		s.Fields = append(s.Fields, iceberg.Field{ID: 101, Name: "small", Type: iceberg.Int}, iceberg.Field{ID: 102, Name: "id", Type: "fixed[16]"})
 	})
 	w.add(0, `{"renamed":2,"dropped":2,"small":2,"id":"x","at":"y","s":{"day":"1970-01-03"}}`)
 	e, plan := w.write()
@@ -113,10 +113,10 @@ func TestColumnsFollowWhatOtherEnginesDoToTheSchema(t *testing.T) {
 func TestAnExistingTableKeepsItsColumnsOrIsRejected(t *testing.T) {
 	n, at := iceberg.Field{Name: "n", Type: iceberg.Int}, iceberg.Field{Name: "kafka_timestamp", Type: iceberg.TimestampTZ}
 	for want, definition := range map[string]iceberg.Definition{
-		"":                                      {Fields: []iceberg.Field{n, at, {Name: "kafka_offset", Type: iceberg.Long, Required: true}}, DayColumn: at.Name},
-		"column n is required":                  {Fields: []iceberg.Field{{Name: "n", Type: iceberg.Long, Required: true}}},
+		"":                                      {Fields: []iceberg.Field{n, at, {Name: "kafka_offset", Type: iceberg.Long, Required: true}}, Partitions: []iceberg.PartitionTerm{{Column: at.Name, Transform: "day"}}},
+		"required column r":                     {Fields: []iceberg.Field{{Name: "r", Type: iceberg.Long, Required: true}}},
+		"column n is required":                  {Fields: []iceberg.Field{{Name: "n", Type: "fixed[1]", Required: true}}},
 		"kafka_offset has the type string":      {Fields: []iceberg.Field{{Name: "kafka_offset", Type: iceberg.String}}},
-		"another column than kafka_timestamp":   {Fields: []iceberg.Field{{Name: "d", Type: iceberg.Date}}, DayColumn: "d"},
 		`firn.version is "2"`:                   {Fields: []iceberg.Field{n}, Properties: map[string]string{keyVersion: "2"}},
 		"firn.columns is corrupt":               {Fields: []iceberg.Field{n}, Properties: map[string]string{keyVersion: "1", keyLayout: "{"}},
 		`"0:x" is not PARTITION:OFFSET[:EPOCH:`: {Fields: []iceberg.Field{n}, Properties: map[string]string{keyPlan: "1", keyNext: "0:x"}},
@@ -163,9 +163,12 @@ func TestEachFileOfATableByDayHasItsExactDayAndBounds(t *testing.T) {
 	id := w.table().Schema().Find("timestamp").ID
 	var got []string
 	for _, file := range files {
-		day, _ := json.Marshal(file.Day)
+		day := "null"
+		if value := file.Values.Split()[0]; value.Kind != iceberg.NullKind {
+			day = fmt.Sprint(value.Number)
+		}
 		got = append(got, fmt.Sprintf("%s: %d rows, %d null", day, file.Rows, file.NullCounts[id]))
-		if string(day) == "-1" {
+		if day == "-1" {
 			same(t, [][]byte{file.Lower[id], file.Upper[id]}, [][]byte{iceberg.LongBound(-millisPerDay * 1000), iceberg.LongBound(-2000)})
 		}
 	}
@@ -187,7 +190,7 @@ func TestTheTableDocumentsOfVersionOne(t *testing.T) {
 		var change iceberg.Change
 		plan.describe(&change, Totals{Dead: 1, Gaps: []Range{{1, 2, 3, 0}}})
 		file := iceberg.DataFile{
-			Path: "s3://lake/t/data/01-0-0-1.parquet", Rows: 1, Size: 3, Day: new(int32(4)), ValueCounts: map[int]int64{5: 1},
+			Path: "s3://lake/t/data/01-0-0-1.parquet", Rows: 1, Size: 3, ReceiptDay: new(int32(4)), ValueCounts: map[int]int64{5: 1},
 			NullCounts: map[int]int64{5: 0}, Lower: map[int][]byte{5: {6}}, Upper: map[int][]byte{5: {7}},
 		}
 		got, err := json.MarshalIndent(map[string]any{

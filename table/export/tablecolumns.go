@@ -25,13 +25,15 @@ func (p *Plan) tableColumns() columns.Schema {
 // fixed says these columns belong to, never change. A column that the table lacks has no id.
 func matchColumns(schema columns.Schema, fields []iceberg.Field, fixed bool) (matched columns.Schema) {
 	for _, c := range schema {
+		isPart := fixed || c.Holds != ""
 		at := slices.IndexFunc(fields, func(f iceberg.Field) bool { return f.ID == c.ID })
 		if at < 0 {
 			at = slices.IndexFunc(fields, func(f iceberg.Field) bool {
-				return f.Name == c.Name && !slices.ContainsFunc(schema, func(o columns.Column) bool { return o.ID == f.ID })
+				return (f.Name == c.Name || isPart && strings.EqualFold(f.Name, c.Name)) &&
+					!slices.ContainsFunc(schema, func(o columns.Column) bool { return o.ID == f.ID })
 			})
 		}
-		isPart := fixed || c.Holds != ""
+		c.NotNull = at >= 0 && fields[at].Required && !c.Required && c.Holds != columns.Other
 		switch {
 		case at < 0 && c.ID != 0 && !isPart:
 			continue
@@ -43,11 +45,12 @@ func matchColumns(schema columns.Schema, fields []iceberg.Field, fixed bool) (ma
 			c.ID, c.Name = fields[at].ID, fields[at].Name
 			c.Children = matchColumns(c.Children, fields[at].Children, false)
 		default:
-			theirs, err := datafile.Columns(fields[at : at+1])
+			theirs, err := ownerColumns(fields[at : at+1])
 			if err != nil {
 				continue
 			}
 			theirs[0].Field, theirs[0].Aliases, theirs[0].Numbers = c.Field, c.Aliases, c.Numbers
+			theirs[0].Unbound = c.Unbound
 			c = theirs[0]
 		}
 		matched = append(matched, c)
@@ -71,7 +74,7 @@ func adoptWithin(schema columns.Schema, fields []iceberg.Field, isValid func(col
 			return c.ID == f.ID || c.Holds == "" && c.Field == f.Name
 		})
 		if at < 0 {
-			if theirs, err := datafile.Columns(fields[i : i+1]); err == nil && isValid(slices.Concat(schema, theirs)) {
+			if theirs, err := ownerColumns(fields[i : i+1]); err == nil && isValid(slices.Concat(schema, theirs)) {
 				schema = append(schema, theirs...)
 			}
 		} else if c := &schema[at]; c.ID == f.ID && c.Holds == "" && len(c.Children) > 0 {
@@ -111,7 +114,7 @@ func hasIDs(schema columns.Schema) bool {
 // bytesIn returns the type that a table has for keys or values; empty if it has none.
 func bytesIn(fields []iceberg.Field, column *columns.Column) columns.Type {
 	for _, f := range fields {
-		if column != nil && f.Name == column.Name && (f.Type == iceberg.String || f.Type == iceberg.Binary) {
+		if column != nil && strings.EqualFold(f.Name, column.Name) && (f.Type == iceberg.String || f.Type == iceberg.Binary) {
 			return columns.Type(f.Type)
 		}
 	}

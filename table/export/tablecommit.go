@@ -45,7 +45,7 @@ func appended(ctx context.Context, plan *Plan, giveUp bool) filesFunc {
 		if err == nil && len(unfinished) > 0 && !giveUp {
 			err = &UnfinishedError{unfinished}
 		}
-		return &iceberg.Change{Add: all.DataFiles}, all.Totals, err
+		return &iceberg.Change{Add: plan.placeFiles(all.DataFiles)}, all.Totals, err
 	}
 }
 

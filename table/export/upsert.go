@@ -42,8 +42,6 @@ func (p *Plan) acceptsMode(l Layout) error {
 		return fmt.Errorf("--mode %s requires an Iceberg table: plain Parquet files cannot delete rows", l.Mode)
 	case cmp.Or(l.Mode, ModeAppend) != had:
 		return fmt.Errorf("the table was created with --mode %s: omit the flag, or export to %s", had, p.elsewhere())
-	case l.Upserts() && l.PartitionBy != ByNothing:
-		return fmt.Errorf("--mode %s requires a table without partitions: a key's new row may be of another day", l.Mode)
 	case l.Mode == ModeDebezium && l.Schema == SchemaRaw:
 		return errors.New("--mode debezium requires --schema connect, --schema registry, or --schema infer for events " +
 			"without a schema")

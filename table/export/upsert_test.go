@@ -261,7 +261,6 @@ func (fixedOffsets) Complete(context.Context, *Plan, *Request) error { return ni
 
 func TestAModeThatCannotWorkIsRejected(t *testing.T) {
 	for want, change := range map[string]func(*Request){
-		"without partitions":        func(r *Request) { r.Layout.PartitionBy = ByDay },
 		"requires --schema connect": func(r *Request) { r.Layout.Mode = ModeDebezium },
 		"--deletes requires":        func(r *Request) { r.Layout.Mode, r.Layout.Deletes = ModeAppend, DeletesRewrite },
 		"divided into splits":       func(r *Request) { r.InSteps = true },

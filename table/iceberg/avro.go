@@ -19,7 +19,8 @@ const compressAbove = 16
 
 // encodeAvro returns an Avro container file.
 func encodeAvro[T any](schemaText string, header map[string]string, records []T) ([]byte, error) {
-	schema, err := avro.Parse(schemaText)
+	// Values are given in their physical types, so only the header has the logical ones.
+	schema, err := avro.Parse(strings.ReplaceAll(schemaText, `"logicalType":`, `"physicalOf":`))
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +77,7 @@ func decodeAvro(data []byte, visit func(record) error) error {
 type shape struct {
 	names    map[int]string
 	children map[int]*shape
+	fields   []map[string]any // as in the schema
 }
 
 // shapeOf returns the shape of the record in an Avro type, looking through unions and arrays; nil if there is none.
@@ -99,6 +101,7 @@ func shapeOf(schema any, named map[string]*shape) *shape {
 		named[name[strings.LastIndexByte(name, '.')+1:]] = s
 		for _, field := range fields {
 			field, _ := field.(map[string]any)
+			s.fields = append(s.fields, field)
 			if id, ok := field["field-id"].(float64); ok {
 				s.names[int(id)], _ = field["name"].(string)
 				s.children[int(id)] = shapeOf(field["type"], named)

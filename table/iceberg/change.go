@@ -91,13 +91,6 @@ func (d *draft) write(ctx context.Context, change *Change) (Commit, error) {
 }
 
 func (d *draft) add(files []DataFile) error {
-	if len(files) == 0 {
-		return nil
-	}
-	dayColumn, err := d.table.DayColumn()
-	if err != nil {
-		return err
-	}
 	seen := map[string]bool{}
 	for _, f := range files {
 		if f.Path == "" || f.Size <= 0 || seen[f.Path] {
@@ -107,14 +100,14 @@ func (d *draft) add(files []DataFile) error {
 			return fmt.Errorf("the file %s is too old to be committed: orphan removal may delete it", f.Path)
 		}
 		seen[f.Path], f.Format = true, cmp.Or(f.Format, Parquet)
-		if dayColumn == 0 {
-			f.Day = nil
+		if d.table.Spec(f.SpecID) == nil {
+			return fmt.Errorf("the file %s has the partition spec %d, which the table lacks", f.Path, f.SpecID)
 		}
 		if f.ReferencedDataFile != "" { // older readers know only the bounds
 			f.Lower, f.Upper = copyOf(f.Lower), copyOf(f.Upper)
 			f.Lower[PathFieldID], f.Upper[PathFieldID] = []byte(f.ReferencedDataFile), []byte(f.ReferencedDataFile)
 		}
-		g := group{d.table.DefaultSpecID, f.Content != Data}
+		g := group{f.SpecID, f.Content != Data}
 		d.groups[g] = append(d.groups[g], entry{status: statusAdded, snapshotID: &d.snapshot.ID, file: f})
 	}
 	return nil
@@ -163,8 +156,8 @@ func (d *draft) carry(ctx context.Context, change *Change) (kept []Manifest, err
 }
 
 func (d *draft) carryEntries(m Manifest, entries []entry, remove map[string]bool) error {
-	if !d.table.Spec(int(m.SpecID)).Writable() {
-		return fmt.Errorf("cannot rewrite %s: its files are partitioned otherwise than by day", m.Path)
+	if _, err := d.table.Transforms(int(m.SpecID)); err != nil {
+		return fmt.Errorf("cannot rewrite %s: %w", m.Path, err)
 	}
 	g := group{int(m.SpecID), m.Content != 0}
 	for _, e := range entries {
@@ -177,7 +170,12 @@ func (d *draft) carryEntries(m Manifest, entries []entry, remove map[string]bool
 	return nil
 }
 
-func (d *draft) writeManifest(ctx context.Context, spec *Spec, deletes bool, entries []entry) error {
+func (d *draft) writeManifest(ctx context.Context, of *Spec, deletes bool, entries []entry) error {
+	transforms, err := d.table.Transforms(of.ID)
+	if err != nil {
+		return err
+	}
+	spec := typedSpec{of, transforms}
 	data, err := encodeManifest(d.table.Schema(), spec, deletes, entries)
 	if err != nil {
 		return fmt.Errorf("encode a manifest: %w", err)

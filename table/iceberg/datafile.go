@@ -28,8 +28,11 @@ type DataFile struct {
 	Format  string  `json:"format,omitempty"` // empty means Parquet
 	Rows    int64   `json:"rows"`
 	Size    int64   `json:"size"`
-	// Day is the partition in days since 1970. It is nil for rows without a time, and in tables without partitions.
-	Day *int32 `json:"day,omitempty"`
+	// SpecID and Values are the file's partition.
+	SpecID int   `json:"-"`
+	Values Tuple `json:"partition,omitempty"`
+	// ReceiptDay replaces Values in the stored receipts of an export by day. This package ignores it: see DayTuple.
+	ReceiptDay *int32 `json:"day,omitempty"`
 
 	ColumnSizes  map[int]int64  `json:"column_sizes,omitempty"`
 	ValueCounts  map[int]int64  `json:"value_counts,omitempty"` // including nulls and NaNs
@@ -42,9 +45,8 @@ type DataFile struct {
 	// ReferencedDataFile is the path of the only data file whose rows a position delete file deletes, or empty.
 	ReferencedDataFile string `json:"referenced_data_file,omitempty"`
 
-	// SequenceNumber and SpecID are set when a file is read from a manifest, and ignored when it is added.
+	// SequenceNumber is set when a file is read from a manifest, and ignored when it is added.
 	SequenceNumber int64 `json:"-"`
-	SpecID         int   `json:"-"`
 
 	// Other writers set these.
 	keyMetadata []byte
@@ -55,21 +57,6 @@ type DataFile struct {
 // Plain reports whether the file is unencrypted Parquet.
 func (f *DataFile) Plain() bool {
 	return (f.Format == "" || f.Format == Parquet) && len(f.keyMetadata) == 0
-}
-
-// Partition identifies a partition of a table whose spec is Writable.
-type Partition struct {
-	SpecID int
-	HasDay bool
-	Day    int32
-}
-
-// Partition returns the partition of a file that was read from a manifest.
-func (f *DataFile) Partition() Partition {
-	if f.Day == nil {
-		return Partition{SpecID: f.SpecID}
-	}
-	return Partition{SpecID: f.SpecID, HasDay: true, Day: *f.Day}
 }
 
 // DeletesOf returns the position delete files that may apply to each data file, by its path. A delete file without a

@@ -11,27 +11,16 @@ import (
 // Definition describes a new table.
 type Definition struct {
 	Fields     []Field // their ids are ignored
-	DayColumn  string  // the timestamp column by whose day the table is partitioned; empty for no partitions
+	Partitions []PartitionTerm
 	Properties map[string]string
 }
 
 // Layout returns the first schema and partition spec. A catalog may assign other ids.
 func (d Definition) Layout() (Schema, Spec, error) {
 	var e evolution
-	schema, spec := Schema{Fields: e.fresh(d.Fields)}, Spec{Fields: []PartitionField{}}
-	if d.DayColumn == "" {
-		return schema, spec, nil
-	}
-	source := schema.Find(d.DayColumn)
-	if source == nil || source.Type != TimestampTZ && source.Type != Timestamp && source.Type != Date {
-		return schema, spec, fmt.Errorf("cannot partition by day: %s is not a timestamp column", d.DayColumn)
-	}
-	name := d.DayColumn + "_day"
-	for schema.Find(name) != nil {
-		name += "_"
-	}
-	spec.Fields = []PartitionField{{SourceID: source.ID, FieldID: firstPartitionID, Name: name, Transform: transformDay}}
-	return schema, spec, nil
+	schema := Schema{Fields: e.fresh(d.Fields)}
+	spec, err := newSpec(&schema, d.Partitions, firstPartitionID-1)
+	return schema, spec, err
 }
 
 // NewMetadata returns the first version of a table.
@@ -44,7 +33,7 @@ func NewMetadata(location string, d Definition) (*Metadata, error) {
 		UUID: NewUUID(), Location: location, LastUpdatedMs: time.Now().UnixMilli(), LastColumnID: highestID(schema.Fields),
 		Schemas: []Schema{schema}, Specs: []Spec{spec}, Properties: copyOf(d.Properties), Refs: map[string]Ref{},
 		unknown: object{
-			"last-partition-id":     fmt.Append(nil, firstPartitionID-1+len(spec.Fields)),
+			keyLastPartitionID:      fmt.Append(nil, firstPartitionID-1+len(spec.Fields)),
 			"default-sort-order-id": []byte("0"),
 			"sort-orders":           []byte(`[{"order-id":0,"fields":[]}]`),
 		},

@@ -86,15 +86,17 @@ func TestUnusableTablesAreRejected(t *testing.T) {
 		"format version 3":         {`"format-version":2`, `"format-version":3`},
 		"was created in s3://away": {`"location":"s3://lake`, `"location":"s3://away`},
 		"missing snapshot":         {`"snapshots":[`, `"snapshots":[],"others":[`},
-		"partitioned by [time_day": {`"transform":"day"`, `"transform":"hour"`},
+		`"week" is unknown`:        {`"transform":"day"`, `"transform":"week"`},
 		"outside the table's":      {`"manifest-list":"s3://lake`, `"manifest-list":"s3://away`},
 		"invalid character":        {`{`, `<`},
 	} {
 		bucket, catalog := create(t, "time")
-		must(appendFile(t.Context(), catalog, "a"))
+		a, b := file("a"), file("b")
+		a.Values, b.Values = DayTuple(nil), DayTuple(nil)
+		must(once(t.Context(), catalog, "a", Change{Add: []DataFile{a}}))
 		text := strings.Replace(string(must(catalog.storage.Read(t.Context(), versionKey(2)))), edit[0], edit[1], 1)
 		must(bucket.PutIfAbsent(t.Context(), versionKey(3), []byte(text)))
-		if _, err := appendFile(t.Context(), open(bucket), "b"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := once(t.Context(), open(bucket), "b", Change{Add: []DataFile{b}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -116,7 +118,7 @@ func TestManifestsAreReadByFieldID(t *testing.T) {
 	entries := must(decodeManifest(must(encodeAvro(schema, nil, []map[string]any{{"f": file, "s": 0, "seq": 3}, {"f": file, "s": 1, "seq": nil}}))))
 	for i, sequence := range []int64{3, 9} {
 		got := entries[i].inherit(Manifest{SequenceNumber: 9}).file
-		if text := string(must(json.Marshal(got))); text != `{"path":"a","format":"PARQUET","rows":7,"size":100,"day":5}` || got.SequenceNumber != sequence {
+		if text := string(must(json.Marshal(got))); text != `{"path":"a","format":"PARQUET","rows":7,"size":100,"partition":"010a"}` || got.SequenceNumber != sequence {
 			t.Errorf("entry %d: %s at %d", i, text, got.SequenceNumber)
 		}
 	}

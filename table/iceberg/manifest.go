@@ -85,14 +85,10 @@ func unpair[V any](list []record, keyID int, value func(record, int) V) map[int]
 	return m
 }
 
-func manifestSchema(spec *Spec) string {
-	var partition []string
-	for _, f := range spec.Fields {
-		partition = append(partition, avroOptional(f.FieldID, avroName(f.Name), avroDate))
-	}
+func manifestSchema(spec typedSpec) string {
 	file := avroRecord("r2",
 		avroField(134, "content", avroInt), avroField(100, "file_path", avroString),
-		avroField(101, "file_format", avroString), avroField(102, "partition", avroRecord("r102", partition...)),
+		avroField(101, "file_format", avroString), avroField(102, "partition", spec.avroType()),
 		avroField(103, "record_count", avroLong), avroField(104, "file_size_in_bytes", avroLong),
 		avroOptional(108, "column_sizes", avroMap(117, avroLong)),
 		avroOptional(109, "value_counts", avroMap(119, avroLong)),
@@ -109,8 +105,8 @@ func manifestSchema(spec *Spec) string {
 		avroField(2, "data_file", file))
 }
 
-// encodeManifest returns a manifest of data files or of delete files. The spec must be Writable.
-func encodeManifest(schema *Schema, spec *Spec, deletes bool, entries []entry) ([]byte, error) {
+// encodeManifest returns a manifest of data files or of delete files.
+func encodeManifest(schema *Schema, spec typedSpec, deletes bool, entries []entry) ([]byte, error) {
 	schemaJSON, err := json.Marshal(schema)
 	if err != nil {
 		return nil, err
@@ -131,26 +127,22 @@ func encodeManifest(schema *Schema, spec *Spec, deletes bool, entries []entry) (
 	for i, e := range entries {
 		records[i] = avroEntry{
 			Status: e.status, SnapshotID: e.snapshotID, Sequence: e.sequence, FileSequence: e.fileSequence,
-			File: encodeFile(spec, &e.file),
+			File: encodeFile(&e.file),
+		}
+		if records[i].File.Partition, err = spec.encode(&e.file); err != nil {
+			return nil, err
 		}
 	}
 	return encodeAvro(manifestSchema(spec), header, records)
 }
 
-func encodeFile(spec *Spec, f *DataFile) avroFile {
+func encodeFile(f *DataFile) avroFile {
 	file := avroFile{
-		Content: int32(f.Content), Path: f.Path, Format: f.Format, Partition: map[string]any{}, Rows: f.Rows, Size: f.Size,
+		Content: int32(f.Content), Path: f.Path, Format: f.Format, Rows: f.Rows, Size: f.Size,
 		ColumnSizes: pairs(f.ColumnSizes), ValueCounts: pairs(f.ValueCounts), NullCounts: pairs(f.NullCounts),
 		NaNCounts: pairs(f.NaNCounts), Lower: pairs(f.Lower), Upper: pairs(f.Upper),
 		KeyMetadata: nullable(f.keyMetadata), SplitOffsets: nullable(f.SplitOffsets),
 		EqualityIDs: nullable(f.equalityIDs), SortOrderID: f.sortOrderID,
-	}
-	for _, field := range spec.Fields {
-		var day any
-		if f.Day != nil {
-			day = *f.Day
-		}
-		file.Partition[avroName(field.Name)] = day
 	}
 	if f.ReferencedDataFile != "" {
 		file.Referenced = &f.ReferencedDataFile
@@ -177,12 +169,7 @@ func decodeFile(r record) DataFile {
 		NullCounts: unpair(r.children(110), 121, record.long), NaNCounts: unpair(r.children(137), 138, record.long),
 		Lower: unpair(r.children(125), 126, record.bytes), Upper: unpair(r.children(128), 129, record.bytes),
 		keyMetadata: r.bytes(131), SplitOffsets: numbers[int64](r.get(132)), equalityIDs: numbers[int32](r.get(135)),
-		sortOrderID: optional[int32](r.get(140)), ReferencedDataFile: r.text(143),
-	}
-	if partition := r.child(102).values; len(partition) == 1 {
-		for _, value := range partition {
-			f.Day = optional[int32](value)
-		}
+		sortOrderID: optional[int32](r.get(140)), ReferencedDataFile: r.text(143), Values: decodeTuple(r.child(102)),
 	}
 	path := f.Lower[PathFieldID]
 	if f.Content == PositionDeletes && f.ReferencedDataFile == "" && bytes.Equal(path, f.Upper[PathFieldID]) {
@@ -192,15 +179,14 @@ func decodeFile(r record) DataFile {
 }
 
 // describe returns the list entry of a new manifest, without its path and length.
-func describe(snapshot *Snapshot, spec *Spec, deletes bool, entries []entry) Manifest {
+func describe(snapshot *Snapshot, spec typedSpec, deletes bool, entries []entry) Manifest {
 	m := Manifest{
 		SpecID: int32(spec.ID), SequenceNumber: snapshot.SequenceNumber, MinSequenceNumber: snapshot.SequenceNumber,
-		AddedSnapshotID: snapshot.ID, Partitions: &[]PartitionSummary{},
+		AddedSnapshotID: snapshot.ID, Partitions: nullable(spec.summarize(entries)),
 	}
 	if deletes {
 		m.Content = 1
 	}
-	var days []int32
 	for _, e := range entries {
 		switch e.status {
 		case statusAdded:
@@ -211,16 +197,6 @@ func describe(snapshot *Snapshot, spec *Spec, deletes bool, entries []entry) Man
 		default:
 			m.DeletedFiles, m.DeletedRows = m.DeletedFiles+1, m.DeletedRows+e.file.Rows
 		}
-		if e.file.Day != nil {
-			days = append(days, *e.file.Day)
-		}
-	}
-	if len(spec.Fields) > 0 {
-		summary := PartitionSummary{ContainsNull: len(days) < len(entries), ContainsNaN: new(false)}
-		if len(days) > 0 {
-			summary.Lower, summary.Upper = new(IntBound(slices.Min(days))), new(IntBound(slices.Max(days)))
-		}
-		m.Partitions = &[]PartitionSummary{summary}
 	}
 	return m
 }

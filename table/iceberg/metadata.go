@@ -14,7 +14,6 @@ const (
 	Main = "main"
 	// firstPartitionID is the id of a table's first partition field.
 	firstPartitionID = 1000
-	transformDay     = "day"
 )
 
 // Metadata is one version of a table. It must not be modified: Apply returns the next version.
@@ -34,7 +33,7 @@ type Metadata struct {
 
 	snapshotLog []snapshotLogEntry
 	metadataLog []metadataLogEntry
-	rawSpecs    json.RawMessage // firn never changes them
+	rawSpecs    json.RawMessage // Specs as they were read
 	unknown     object
 	byID        map[int64]*Snapshot
 }
@@ -51,11 +50,6 @@ type PartitionField struct {
 	FieldID   int    `json:"field-id"`
 	Name      string `json:"name"`
 	Transform string `json:"transform"`
-}
-
-// Writable reports whether this package can write manifests for the spec: it has no partitions, or one for each day.
-func (s *Spec) Writable() bool {
-	return s != nil && (len(s.Fields) == 0 || len(s.Fields) == 1 && s.Fields[0].Transform == transformDay)
 }
 
 // Ref is a branch or a tag.
@@ -133,24 +127,6 @@ func (m *Metadata) Spec(id int) *Spec {
 		}
 	}
 	return nil
-}
-
-// DayColumn returns the id of the column by whose day new files are partitioned, or 0 if they are not partitioned. Any
-// other partitioning is an error.
-func (m *Metadata) DayColumn() (int, error) {
-	spec := m.Spec(m.DefaultSpecID)
-	if !spec.Writable() {
-		var fields []string
-		for _, f := range spec.Fields {
-			fields = append(fields, f.Name+" ("+f.Transform+")")
-		}
-		return 0, fmt.Errorf("the table is partitioned by %v, but firn can only write tables that are partitioned by "+
-			"day or not at all: use another table", fields)
-	}
-	if len(spec.Fields) == 0 {
-		return 0, nil
-	}
-	return spec.Fields[0].SourceID, nil
 }
 
 // Snapshot returns a snapshot, or nil if it is not listed.

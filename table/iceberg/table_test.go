@@ -22,7 +22,11 @@ func must[T any](value T, err error) T {
 }
 
 func definition(dayColumn string) Definition {
-	return Definition{DayColumn: dayColumn, Fields: []Field{
+	var terms []PartitionTerm
+	if dayColumn != "" {
+		terms = []PartitionTerm{{dayColumn, "day"}}
+	}
+	return Definition{Partitions: terms, Fields: []Field{
 		{Name: "id", Type: Int, Required: true},
 		{Name: "time", Type: TimestampTZ},
 		{Name: "tags", Type: List, Children: []Field{{Name: "element", Type: String}}},
@@ -107,7 +111,7 @@ func TestFilesKeepTheirSequenceNumbers(t *testing.T) {
 func TestEveryAttributeOfAFileSurvivesARewriteOfItsManifest(t *testing.T) {
 	bucket, catalog := create(t, "time")
 	want := file("a")
-	want.Day, want.SplitOffsets = new(int32(-3)), []int64{4, 50}
+	want.Values, want.SplitOffsets = DayTuple(new(int32(-3))), []int64{4, 50}
 	want.ColumnSizes, want.ValueCounts = map[int]int64{1: 7}, map[int]int64{1: 10, 2: 10}
 	want.NullCounts, want.NaNCounts = map[int]int64{2: 0}, map[int]int64{3: 1}
 	want.Lower, want.Upper = map[int][]byte{1: IntBound(1), 5: {}}, map[int][]byte{1: IntBound(9)}
@@ -115,6 +119,7 @@ func TestEveryAttributeOfAFileSurvivesARewriteOfItsManifest(t *testing.T) {
 	files := []DataFile{want}
 	for i := range compressAbove {
 		files = append(files, file(fmt.Sprint(i)))
+		files[i+1].Values = DayTuple(nil)
 	}
 	must(once(t.Context(), catalog, "add", Change{Add: files}))
 	must(once(t.Context(), open(bucket), "remove", Change{Remove: files[2:]}))
@@ -143,7 +148,7 @@ func TestSchemaEvolution(t *testing.T) {
 	schema := table.Schema()
 	if schema.ID != 1 || table.LastColumnID != 9 || schema.Find("id").Type != Long || schema.Find("id").ID != 1 ||
 		schema.Fields[4].Name != "place" || schema.Fields[4].Required || schema.Find("place", "zip").ID != 9 ||
-		schema.Find("attrs", "value").Type != "decimal(12,2)" || table.Properties["a"] != "b" || must(table.DayColumn()) != 2 {
+		schema.Find("attrs", "value").Type != "decimal(12,2)" || table.Properties["a"] != "b" || table.Specs[0].Fields[0].SourceID != 2 {
 		t.Errorf("schema: %+v", schema)
 	}
 	if again := must(EvolveSchema(t.Context(), catalog, definition("").Fields, nil)); again.MetadataLocation != table.MetadataLocation {

@@ -19,6 +19,7 @@ const (
 	AssertUUID         = "assert-table-uuid"
 	AssertRef          = "assert-ref-snapshot-id"
 	AssertSchema       = "assert-current-schema-id"
+	AssertSpec         = "assert-default-spec-id"
 	AssertLastColumnID = "assert-last-assigned-field-id"
 )
 
@@ -29,6 +30,7 @@ type Requirement struct {
 	Ref          string   `json:"ref,omitempty"`
 	Snapshot     Expected `json:"snapshot-id,omitzero"`
 	SchemaID     *int     `json:"current-schema-id,omitempty"`
+	SpecID       *int     `json:"default-spec-id,omitempty"`
 	LastColumnID *int     `json:"last-assigned-field-id,omitempty"`
 }
 
@@ -68,9 +70,14 @@ const (
 	SetRef           = "set-snapshot-ref"
 	RemoveSnapshots  = "remove-snapshots"
 	SetProperties    = "set-properties"
+	RemoveProperties = "remove-properties"
+	AddSpec          = "add-spec"
+	SetDefaultSpec   = "set-default-spec"
 )
 
-// lastAdded is the SchemaID that stands for the schema that the same commit has added.
+var errUnknownUpdate = errors.New("the update is unknown or incomplete")
+
+// lastAdded is the SchemaID or SpecID that stands for the one that the same commit has added.
 const lastAdded = -1
 
 // TableUpdate is a step of a commit.
@@ -84,6 +91,9 @@ type TableUpdate struct {
 	*Ref
 	SnapshotIDs []int64           `json:"snapshot-ids,omitempty"`
 	Properties  map[string]string `json:"updates,omitempty"`
+	Removals    []string          `json:"removals,omitempty"`
+	Spec        *Spec             `json:"spec,omitempty"`
+	SpecID      *int              `json:"spec-id,omitempty"`
 }
 
 // Apply returns the metadata after a commit. The error is ErrConflict if a requirement does not hold.
@@ -131,6 +141,8 @@ func (m *Metadata) meets(r Requirement) bool {
 		return r.Snapshot == m.expected(r.Ref)
 	case AssertSchema:
 		return r.SchemaID != nil && *r.SchemaID == m.CurrentSchemaID
+	case AssertSpec:
+		return r.SpecID != nil && *r.SpecID == m.DefaultSpecID
 	case AssertLastColumnID:
 		return r.LastColumnID != nil && *r.LastColumnID == m.LastColumnID
 	}
@@ -163,8 +175,12 @@ func (m *Metadata) apply(u TableUpdate, removed map[int64]bool) (err error) {
 		}
 	case u.Action == SetProperties:
 		maps.Copy(m.Properties, u.Properties)
+	case u.Action == RemoveProperties:
+		for _, name := range u.Removals {
+			delete(m.Properties, name)
+		}
 	default:
-		return errors.New("the update is unknown or incomplete")
+		return m.applyToSpecs(u)
 	}
 	return err
 }

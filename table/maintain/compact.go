@@ -28,10 +28,11 @@ func (r *run) compact(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	writable := t.Writable(t.DefaultSpecID)
 	groups := planRewrites(files, func(f *iceberg.DataFile) bool {
 		key, err := t.Storage.Key(f.Path)
 		return r.Rewrite != nil && err == nil && objectstore.CheckKey(key) == nil && f.Plain() &&
-			f.SpecID == t.DefaultSpecID && t.Spec(f.SpecID).Writable()
+			f.SpecID == t.DefaultSpecID && writable
 	})
 	if len(groups) == 0 && len(danglingDeletes(t.Metadata, files)) == 0 {
 		return nil
@@ -77,7 +78,8 @@ func (w *rewrite) write(ctx context.Context, rewriteFiles RewriteFunc, group []i
 		}
 	}
 	for i := range outputs {
-		outputs[i].Day, rows = group[0].Day, rows+outputs[i].Rows
+		outputs[i].SetPartition(group[0].Partition())
+		rows += outputs[i].Rows
 	}
 	if rows < least || rows > most {
 		discard(ctx, w.base, outputs)

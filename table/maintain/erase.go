@@ -188,8 +188,8 @@ func (e *eraser) filterSome(ctx context.Context, w *rewrite, files []iceberg.Dat
 		return filtered{f, erased, rest}, err
 	}
 	for r, err := range limit.Ordered(ctx, window, some, filter) {
-		if w.outputs = append(w.outputs, r.rest...); r.erased > 0 && r.file.SpecID != w.base.DefaultSpecID {
-			err = fmt.Errorf("%s has an earlier partitioning: rewrite it with the engine that changed that",
+		if w.outputs = append(w.outputs, r.rest...); r.erased > 0 && !w.base.Writable(r.file.SpecID) {
+			err = fmt.Errorf("%s has a partitioning that firn cannot write: rewrite it with the engine that added it",
 				r.file.Path)
 		}
 		if failure = cmp.Or(failure, err); failure != nil {

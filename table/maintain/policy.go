@@ -39,7 +39,7 @@ func planRewrites(files []iceberg.DataFile, usable func(*iceberg.DataFile) bool)
 		}
 	}
 	for _, partition := range slices.SortedFunc(maps.Keys(partitions), func(a, b iceberg.Partition) int {
-		return cmp.Compare(a.Day, b.Day)
+		return a.Values.Compare(b.Values)
 	}) {
 		merges, rest := planMerges(partitions[partition])
 		groups = append(groups, merges...)
@@ -112,7 +112,7 @@ func danglingDeletes(m *iceberg.Metadata, files []iceberg.DataFile) (dangling []
 		}
 	}
 	for _, f := range files {
-		if f.Content == iceberg.PositionDeletes && !used[f.Path] && m.Spec(f.SpecID).Writable() {
+		if f.Content == iceberg.PositionDeletes && !used[f.Path] && m.Writable(f.SpecID) {
 			dangling = append(dangling, f)
 		}
 	}
@@ -122,7 +122,7 @@ func danglingDeletes(m *iceberg.Metadata, files []iceberg.DataFile) (dangling []
 // planManifests returns the paths of the manifests to merge.
 func planManifests(m *iceberg.Metadata, list []iceberg.Manifest) (paths []string) {
 	for _, manifest := range list {
-		if manifest.AddedFiles+manifest.ExistingFiles < smallManifestFiles && m.Spec(int(manifest.SpecID)).Writable() {
+		if manifest.AddedFiles+manifest.ExistingFiles < smallManifestFiles && m.Writable(int(manifest.SpecID)) {
 			paths = append(paths, manifest.Path)
 		}
 	}

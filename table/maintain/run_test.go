@@ -30,7 +30,7 @@ func TestSmallFilesAreMergedWithinTheirDay(t *testing.T) {
 	})), Report{RewrittenFiles: 9, WrittenFiles: 1})
 	w.checkNoOrphans()
 	files, summary := w.files(), w.load().Current().Summary
-	w.expect([]any{len(files), files[0].Rows, *files[0].Day, summary["operation"], summary["a"]}, []any{8, 31, 2, "replace", "b"})
+	w.expect([]any{len(files), files[0].Rows, files[0].Values.Split()[0].Number, summary["operation"], summary["a"]}, []any{8, 31, 2, "replace", "b"})
 }
 
 func TestFilesWithManyDeletedRowsAreRewritten(t *testing.T) {
@@ -38,7 +38,7 @@ func TestFilesWithManyDeletedRowsAreRewritten(t *testing.T) {
 	w.deleteRows(w.add(1, 10), 0, 1)
 	w.deleteRows(w.add(1, 10), 0, 1, 2)
 	w.deleteRows(w.add(1, 1), 0)
-	w.deleteRows(iceberg.DataFile{Path: "s3://lake/t/data/rewritten-by-another"}, 0)
+	w.deleteRows(iceberg.DataFile{Path: "s3://lake/t/data/rewritten-by-another", Values: iceberg.DayTuple(nil)}, 0)
 	w.check()
 	w.expect(w.maintain(), Report{RewrittenFiles: 5, WrittenFiles: 1})
 	w.checkNoOrphans()
@@ -55,7 +55,7 @@ func TestManifestsAreMerged(t *testing.T) {
 	table := w.load()
 	w.expect(len(must(table.Storage.Manifests(t.Context(), table.Current()))), 1)
 	w.expect(slices.EqualFunc(w.files(), before, func(a, b iceberg.DataFile) bool {
-		return a.Path == b.Path && a.SequenceNumber == b.SequenceNumber && *a.Day == *b.Day
+		return a.Path == b.Path && a.SequenceNumber == b.SequenceNumber && a.Values == b.Values
 	}), true)
 }
 

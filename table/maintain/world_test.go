@@ -43,7 +43,7 @@ func newWorld(t testing.TB, properties map[string]string) *world {
 	})
 	w.catalog = iceberg.NewDirectory(iceberg.NewStorage("s3://lake/t", w.bucket))
 	must(w.catalog.Create(t.Context(), iceberg.Definition{
-		Fields: []iceberg.Field{{Name: "time", Type: iceberg.TimestampTZ}}, DayColumn: "time", Properties: properties,
+		Fields: []iceberg.Field{{Name: "time", Type: iceberg.TimestampTZ}}, Partitions: []iceberg.PartitionTerm{{Column: "time", Transform: "day"}}, Properties: properties,
 	}))
 	return w
 }
@@ -109,7 +109,7 @@ func (w *world) add(day int32, count int) (file iceberg.DataFile) {
 			rows, w.next = append(rows, w.next), w.next+1
 		}
 		file = must(store(w.Context(), t, rows))
-		file.Day = &day
+		file.Values = iceberg.DayTuple(&day)
 		marks := strings.Repeat("7:123456789:3:12345678,", 8)
 		return iceberg.Change{Add: []iceberg.DataFile{file}, Summary: map[string]string{
 			"firn.from": marks, "firn.next": marks, "firn.others": strings.Repeat("x", 200),
@@ -121,7 +121,7 @@ func (w *world) add(day int32, count int) (file iceberg.DataFile) {
 func (w *world) deleteRows(data iceberg.DataFile, positions ...int) {
 	w.commit(w.other, func(t *iceberg.Table) iceberg.Change {
 		file := must(store(w.Context(), t, positions))
-		file.Content, file.ReferencedDataFile, file.Day = iceberg.PositionDeletes, data.Path, data.Day
+		file.Content, file.ReferencedDataFile, file.Values = iceberg.PositionDeletes, data.Path, data.Values
 		return iceberg.Change{Add: []iceberg.DataFile{file}}
 	})
 }

@@ -44,7 +44,7 @@ func nodeOf(column *columns.Column) parquet.Node {
 	default:
 		node = leafOf(column)
 	}
-	if !column.Required {
+	if !column.Required && !column.NotNull {
 		node = parquet.Optional(node)
 	}
 	if column.ID != 0 {
@@ -67,6 +67,8 @@ func leafOf(column *columns.Column) parquet.Node {
 		return parquet.Leaf(parquet.DoubleType)
 	case columns.Decimal:
 		return parquet.Decimal(column.Scale, column.Precision, decimalType(column.Precision))
+	case columns.UUID: // without bounds: Iceberg's libraries disagree on the order of UUIDs
+		return parquet.Leaf(unindexed{parquet.UUID().Type()})
 	case columns.Date:
 		return parquet.Date()
 	case columns.TimeOfDay:
@@ -108,7 +110,7 @@ func withoutBounds(schema columns.Schema, parent []string) (options []parquet.Wr
 			path = append(path, "list")
 		case columns.Map:
 			path = append(path, "key_value")
-		case columns.String, columns.Binary, columns.JSON:
+		case columns.String, columns.Binary, columns.JSON, columns.UUID:
 			if !column.Short && !column.Bounded {
 				options = append(options, parquet.SkipPageBounds(path...))
 			}

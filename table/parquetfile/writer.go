@@ -47,10 +47,11 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 
 // Writer writes one file after the other and keeps its memory. It is not for concurrent use.
 type Writer struct {
-	file   *parquet.GenericWriter[any]
-	kinds  []parquet.Kind // by leaf
-	values []parquet.Value
-	held   int // bytes of the open row group
+	file    *parquet.GenericWriter[any]
+	kinds   []parquet.Kind // by leaf
+	notNull []columns.Place
+	values  []parquet.Value
+	held    int // bytes of the open row group
 }
 
 // NewWriter makes a writer for files of one schema.
@@ -61,6 +62,7 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 	}
 	converted := SchemaOf(schema)
 	w := &Writer{file: parquet.NewGenericWriter[any](io.Discard, append(options, converted)...)}
+	w.notNull = schema.NotNull()
 	for _, path := range converted.Columns() {
 		leaf, _ := converted.Lookup(path...)
 		w.kinds = append(w.kinds, leaf.Node.Type().Kind())
@@ -83,7 +85,11 @@ func (w *Writer) Write(rows *columns.Rows) error {
 		return nil
 	}
 	for i, column := range w.file.ColumnWriters() {
-		if _, err := column.WriteRowValues(w.convert(rows, i)); err != nil {
+		values := w.convert(rows, i)
+		if err := w.lowerLevels(values, i); err != nil {
+			return err
+		}
+		if _, err := column.WriteRowValues(values); err != nil {
 			return err
 		}
 	}

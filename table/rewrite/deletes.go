@@ -104,7 +104,8 @@ func (w *Writer) WriteDeletes(ctx context.Context, data *iceberg.DataFile, delet
 	}
 	files, err := w.Finish(ctx)
 	for i := range files {
-		files[i].Content, files[i].ReferencedDataFile, files[i].Day = iceberg.PositionDeletes, data.Path, data.Day
+		files[i].Content, files[i].ReferencedDataFile = iceberg.PositionDeletes, data.Path
+		files[i].SetPartition(data.Partition())
 	}
 	return files, err
 }

@@ -66,7 +66,7 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 	}
 	files, err := w.Finish(ctx)
 	for i := range files {
-		files[i].Day = data[0].Day
+		files[i].SetPartition(data[0].Partition())
 	}
 	return files, err
 }

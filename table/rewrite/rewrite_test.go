@@ -155,14 +155,14 @@ func TestRewriteAppliesDeletesAndTheCurrentSchema(t *testing.T) {
 			}
 		}
 		file := must(w.Finish(t.Context()))[0]
-		file.Day = new(int32(7))
+		file.Values = iceberg.DayTuple(new(int32(7)))
 		data, deletes[file.Path] = append(data, file), must(deleter.WriteDeletes(t.Context(), &file, &deleted))
 	}
 	// A delete file of another engine may be listed for every file of a partition.
 	deletes[data[0].Path] = append(deletes[data[0].Path], deletes[data[1].Path]...)
 	table := &iceberg.Table{Storage: storage, Metadata: &iceberg.Metadata{Schemas: []iceberg.Schema{{Fields: datafile.Fields(current)}}}}
 	files := must(rewriter.Rewrite(t.Context(), table, data, deletes))
-	if len(files) != 1 || *files[0].Day != 7 || string(files[0].Lower[30]) != "x" || string(files[0].Upper[31]) != "long" {
+	if len(files) != 1 || files[0].Values != iceberg.DayTuple(new(int32(7))) || string(files[0].Lower[30]) != "x" || string(files[0].Upper[31]) != "long" {
 		t.Fatalf("got %+v", files)
 	}
 	equal(t, must(readAll(t, storage, &files[0], current, 1)), cells(want, current))

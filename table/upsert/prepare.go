@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -69,9 +68,6 @@ func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, e
 
 // chooseFiles sets the files that the changes may affect, and the basis.
 func (a *attempt) chooseFiles(ctx context.Context) error {
-	if day, err := a.table.DayColumn(); err != nil || day != 0 {
-		return cmp.Or(err, errors.New("upserts require a table without partitions: use another table"))
-	}
 	all, err := a.table.Files(ctx, a.table.Current())
 	if err != nil {
 		return err
@@ -112,7 +108,7 @@ func (a *attempt) writeRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, err := a.Files.NewWriter(a.table.Storage, a.Columns)
+	w, err := a.newRowWriter()
 	if err != nil {
 		return err
 	}
@@ -137,8 +133,7 @@ func (a *attempt) writeRows(ctx context.Context) error {
 			continue
 		}
 		a.Rows++
-		a.layout.put(w.Rows, newest.row)
-		if err := w.EndRow(ctx); err != nil {
+		if err := w.add(ctx, newest.row); err != nil {
 			return err
 		}
 	}

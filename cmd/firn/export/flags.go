@@ -1,11 +1,11 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,7 +16,6 @@ import (
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/export"
-	"github.com/firnlog/firn/table/parquetfile"
 )
 
 const (
@@ -39,7 +38,6 @@ type flags struct {
 
 	to           string
 	iceberg      bool
-	maintain     bool
 	catalog      string
 	table        string
 	every        time.Duration
@@ -47,7 +45,6 @@ type flags struct {
 	offsets      records.OffsetRange
 	partitions   []int32
 	layout       export.Layout
-	types        []string
 	text, binary bool
 	splitBytes   cli.BytesFlag
 	lease        time.Duration
@@ -97,26 +94,11 @@ func (f *flags) addPlanFlags() {
 	set.StringVar(&f.catalog, "catalog", "",
 		"`URL` of an Iceberg REST catalog, or a file with its properties; implies --iceberg, and makes --to optional")
 	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
-	set.BoolVar(&f.maintain, "maintain", true,
-		"iceberg: merge small files and expire old snapshots after a commit; the table remembers --maintain=false")
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
-	f.addChoice(&f.layout.Schema, "schema",
-		"infer creates typed columns from JSON values, connect from the schemas in Kafka Connect's JSON, and registry from "+
-			"Avro, Protobuf or JSON Schema in a schema registry (default as in the last run, initially raw)",
-		export.SchemaRaw, export.SchemaInfer, export.SchemaConnect, export.SchemaRegistry)
-	f.addUpsertFlags()
-	set.StringSliceVar(&f.types, "types", nil,
-		"infer: `FIELD=TYPE`,… sets the type of a new column: boolean, long, double, timestamp, text or json")
-	f.addChoice(&f.layout.PartitionBy, "partition-by",
-		"day creates a directory or partition for each UTC day of the timestamps (default as in the last run, "+
-			"initially none)",
-		export.ByNothing, export.ByDay)
-	f.addChoice(&f.layout.Compression, "compression",
-		"compression codec of the files (default as in the last run, initially zstd)",
-		parquetfile.Compressions()...)
-	set.BoolVar(&f.text, "text", false, "write keys and values as text (default detected from a sample)")
-	set.BoolVar(&f.binary, "binary", false, "write keys and values as bytes")
+	f.addOptionFlags()
+	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
+	set.BoolVar(&f.binary, "binary", false, "the same as --bytes binary")
 	set.Var(&f.splitBytes, "split-size", "size of a split, as stored in the log (default up to 256MiB)")
 	set.DurationVar(&f.lease, "lease", consume.DefaultPinLease,
 		"maximum time for which a plan's objects are pinned; committing the plan releases them")
@@ -179,22 +161,27 @@ func (f *flags) checkPlan() (err error) {
 		return errors.New("--lease must be positive")
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
+	}
+	if err := cmp.Or(f.setBytes(), f.setLists()); err != nil {
+		return err
+	}
+	f.layout.NamedRegistry = f.changed("registry")
+	f.offsets, err = records.ParseOffsetRange(f.offset, time.Now())
+	return err
+}
+
+func (f *flags) setBytes() error {
+	switch {
 	case f.text && f.binary:
 		return errors.New("--text and --binary are mutually exclusive")
+	case (f.text || f.binary) && f.layout.Bytes != "":
+		return errors.New("--bytes cannot be combined with --text or --binary")
 	case f.text:
 		f.layout.Bytes = columns.String
 	case f.binary:
 		f.layout.Bytes = columns.Binary
 	}
-	f.layout.NamedRegistry = f.changed("registry")
-	if f.changed("maintain") {
-		f.layout.Maintain = strconv.FormatBool(f.maintain)
-	}
-	if f.layout.Types, err = columns.ParseTypes(f.types); err != nil {
-		return fmt.Errorf("--types: %w", err)
-	}
-	f.offsets, err = records.ParseOffsetRange(f.offset, time.Now())
-	return err
+	return nil
 }
 
 // choiceFlag is one of a few words; empty if it is not given.

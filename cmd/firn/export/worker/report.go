@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/export"
 )
 
@@ -52,11 +53,15 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 
 // inSettings rewrites the advice in an error of `firn export` for a user who has settings instead of flags.
 func inSettings(text string) string {
-	return strings.NewReplacer(
-		"--schema ", settings.ExportSchema+"=", "--mode ", settings.ExportMode+"=",
-		"--partition-by ", settings.ExportPartitionBy+"=", "--catalog", settings.ExportCatalog,
+	var pairs []string
+	for _, option := range tableoption.All() {
+		flag, setting := "--"+option.Name, option.Setting()
+		pairs = append(pairs, flag+" requires", setting+" requires", flag+" ", setting+"=", flag, setting)
+	}
+	return strings.NewReplacer(append(pairs,
+		"--binary", settings.Prefix+"export.bytes=binary", "--catalog", settings.ExportCatalog,
 		"--to", settings.ExportWarehouse, "--table", settings.ExportTable, "omit the flag", "set that value",
 		"check -b; ", "", "; choose another directory with --scratch", "",
 		"--registry", "firn.console.schema.registry.url",
-	).Replace(text)
+	)...).Replace(text)
 }

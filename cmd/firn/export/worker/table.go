@@ -71,7 +71,7 @@ func (t *table) permit(ctx context.Context) error {
 }
 
 func (t *table) note(ctx context.Context, warning bool, format string, args ...any) {
-	note := tables.Note{Job: t.job.ID, Text: fmt.Sprintf(format, args...), Warning: warning}
+	note := tables.Note{Job: t.job.ID, Text: inSettings(fmt.Sprintf(format, args...)), Warning: warning}
 	_, _ = tables.NoteCall.Call(ctx, t.node, note) // it fails only if the job has ended
 }
 
@@ -111,10 +111,12 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,
-		Layout: export.Layout{
-			Schema: spec.Schema, Mode: spec.Mode, PartitionBy: spec.PartitionBy,
-			NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry,
-		},
+		Layout: export.Layout{NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry},
+	}
+	for name, value := range spec.Options() {
+		if err := request.Layout.Set(name, value); err != nil {
+			return result, err
+		}
 	}
 	r.eraseIfDue(ctx, request)
 	return r.export.All(ctx, r, request)

@@ -1,0 +1,38 @@
+package export
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// maxRangePartitions bounds the files of one range, each of which takes a few KiB in memory and in its receipt. It
+// covers more than two years by the hour.
+const maxRangePartitions = 20_000
+
+// fieldPartitions numbers the partitions that a range has in a table that is partitioned by fields. A job uses those
+// numbers in place of days.
+type fieldPartitions struct {
+	*datafile.Partitioner
+	numbers map[iceberg.Tuple]day
+	values  []iceberg.Tuple // by number
+}
+
+func (f *fieldPartitions) reset() { f.numbers, f.values = map[iceberg.Tuple]day{}, nil }
+
+// numberOfLast returns the number of the last row's partition.
+func (f *fieldPartitions) numberOfLast(rows *columns.Rows) (day, error) {
+	tuple := f.OfLast(rows)
+	if number, known := f.numbers[iceberg.Tuple(tuple)]; known {
+		return number, nil
+	}
+	if len(f.values) == maxRangePartitions {
+		return 0, fmt.Errorf("the records are in more than %d partitions of the table, each of which needs a file: use a "+
+			"table with fewer, such as by bucket(N,FIELD) or month(FIELD)", maxRangePartitions)
+	}
+	number, values := day(len(f.values)), iceberg.Tuple(tuple)
+	f.numbers[values], f.values = number, append(f.values, values)
+	return number, nil
+}

@@ -1,0 +1,123 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+
+	"github.com/firnlog/firn/internal/tableoption"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// Layout is how a table is written. In a request, an empty field means: as before.
+type Layout struct {
+	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer, SchemaConnect or SchemaRegistry
+	PartitionBy string       `json:"partition_by"`    // ByNothing, ByDay or another tableoption.Partitioning
+	Bytes       columns.Type `json:"bytes,omitempty"` // of keys and values; empty: as the first sample shows
+	Compression string       `json:"compression"`
+	// Types are the types that the user has declared, by field. A request adds to those of the table.
+	Types map[string]columns.Type `json:"types,omitempty"`
+	// Maintain is "false" if an Iceberg table is left to others to maintain.
+	Maintain string `json:"maintain,omitempty"`
+	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
+	Deletes  string `json:"deletes,omitempty"` // in a table, empty means DeletesPosition
+	// NamedRegistry is set once a run has been given a registry. Later runs must not default to the cluster's own.
+	NamedRegistry bool `json:"named_registry,omitempty"`
+	// TimeOfDay is the type of the columns for such fields; empty means time.
+	TimeOfDay string `json:"time_of_day,omitempty"`
+	// MaxMisfits is the number of values outside their columns that the user accepts; -1 means any.
+	MaxMisfits string `json:"max_misfits,omitempty"`
+	// FillDefaults is "false" if earlier rows stay null in a column that a Debezium source gains with a default.
+	FillDefaults string `json:"fill_defaults,omitempty"`
+	// TypeChanges says what happens when values outgrow a column. A rewrite is limited to RewriteMaxBytes.
+	TypeChanges     string `json:"type_changes,omitempty"`
+	RewriteMaxBytes string `json:"rewrite_max_bytes,omitempty"`
+	// Properties are set in the table, or removed if empty. They are not remembered, so others can change them later.
+	Properties map[string]string `json:"-"`
+}
+
+// The values of a Layout.
+const (
+	SchemaRaw   = "raw"
+	SchemaInfer = "infer"
+	ByNothing   = "none"
+	ByDay       = "day"
+
+	SchemaConnect   = "connect"
+	SchemaRegistry  = "registry"
+	ModeAppend      = "append"
+	ModeUpsert      = "upsert"
+	ModeDebezium    = "debezium"
+	DeletesPosition = "position"
+	DeletesRewrite  = "rewrite"
+)
+
+// timeAsText is a value of Layout.TimeOfDay.
+const timeAsText = "text"
+
+// words returns the members that hold the value of a tableoption as it is, by its name.
+func (l *Layout) words() map[string]*string {
+	return map[string]*string{
+		tableoption.Schema: &l.Schema, tableoption.Mode: &l.Mode, tableoption.Deletes: &l.Deletes,
+		tableoption.Compression: &l.Compression, tableoption.Maintain: &l.Maintain, tableoption.TimeOfDay: &l.TimeOfDay,
+		tableoption.MaxMisfits: &l.MaxMisfits, tableoption.FillDefaults: &l.FillDefaults,
+		tableoption.TypeChanges: &l.TypeChanges, tableoption.RewriteMaxBytes: &l.RewriteMaxBytes,
+	}
+}
+
+// Set gives a tableoption a valid value.
+func (l *Layout) Set(option, value string) (err error) {
+	switch option {
+	case tableoption.PartitionBy:
+		var terms tableoption.Partitioning
+		terms, err = tableoption.ParsePartitioning(value)
+		l.PartitionBy = terms.String()
+	case tableoption.Types:
+		l.Types, err = columns.ParseTypes(value)
+	case tableoption.Properties:
+		l.Properties, err = tableoption.ParseProperties(value)
+	case tableoption.Bytes:
+		l.Bytes = map[string]columns.Type{"text": columns.String, "binary": columns.Binary}[value]
+	default:
+		word, known := l.words()[option]
+		if !known {
+			return fmt.Errorf("the table option %s is unknown", option)
+		}
+		*word = value
+	}
+	return err
+}
+
+// or returns the layout with the earlier values of the options that it does not set.
+func (l Layout) or(before Layout) Layout {
+	earlier := before.words()
+	for option, word := range l.words() {
+		*word = cmp.Or(*word, *earlier[option])
+	}
+	added := l.Types
+	if l.Types = before.Types; len(added) > 0 {
+		l.Types = map[string]columns.Type{}
+		maps.Copy(l.Types, before.Types)
+		maps.Copy(l.Types, added)
+	}
+	l.PartitionBy, l.Bytes = cmp.Or(l.PartitionBy, before.PartitionBy), cmp.Or(l.Bytes, before.Bytes)
+	l.NamedRegistry = l.NamedRegistry || before.NamedRegistry
+	return l
+}
+
+// remember stores a plan's layout and the user's properties in the table, even if the plan has nothing to commit.
+func (t *Table) remember(ctx context.Context, plan *Plan) error {
+	if t == nil || t.loaded == nil || !IsOwn(t.loaded) {
+		return nil
+	}
+	properties := map[string]string{keyLayout: plan.options()[keyLayout]}
+	maps.Copy(properties, plan.Layout.Properties)
+	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, properties)
+	if err != nil {
+		return fmt.Errorf("set the table's properties: %w", err)
+	}
+	t.loaded = table
+	return nil
+}

@@ -1,0 +1,150 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/tableoption"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+var errRepartitioned = fmt.Errorf("%w: its partitioning has changed", errStale)
+
+// byFields reports whether the layout has other partitions than the days of the records' timestamps.
+func (l Layout) byFields() bool { return l.PartitionBy != ByNothing && l.PartitionBy != ByDay }
+
+// neverPartitioned reports whether a table's only spec has no fields. Partitions by a field are added to it later if
+// firn had to create it before the first record.
+func neverPartitioned(table *iceberg.Table) bool {
+	return len(table.Specs) == 1 && len(table.Specs[0].Fields) == 0
+}
+
+// readPartitioning gives a plan that stands for the table's state the table's current partitioning.
+func (t *Table) readPartitioning(last *Plan) error {
+	table := t.loaded
+	if IsOwn(table) && neverPartitioned(table) && last.Layout.PartitionBy != ByNothing {
+		last.Table.awaitsPartitions = true
+		return nil
+	}
+	timestamp := matchColumns(last.tableColumns(), t.fields(), false).Of(columns.Time)
+	var terms tableoption.Partitioning
+	for _, f := range table.Spec(table.DefaultSpecID).Fields {
+		source, _ := table.Source(f.SourceID)
+		if f.SourceID == timestamp.ID && f.Transform == ByDay {
+			source.Name = ""
+		}
+		terms = append(terms, tableoption.Term{Transform: f.Transform, Field: source.Name})
+	}
+	last.Layout.PartitionBy = terms.String()
+	_, err := table.Transforms(table.DefaultSpecID)
+	return err
+}
+
+// partitionTerms returns the terms of a partitioning with the paths of the plan's columns, and the first field that has
+// no column.
+func (p *Plan) partitionTerms(partitionBy string) (terms []iceberg.PartitionTerm, missing string, _ error) {
+	parsed, err := tableoption.ParsePartitioning(partitionBy)
+	schema := p.tableColumns()
+	for _, term := range parsed {
+		column := columnPath(schema, cmp.Or(term.Field, schema.Of(columns.Time).Name))
+		if column == "" {
+			column, missing = term.Field, cmp.Or(missing, term.Field)
+		}
+		terms = append(terms, iceberg.PartitionTerm{Column: column, Transform: term.Transform})
+	}
+	return terms, missing, err
+}
+
+// columnPath returns the path of the column that a path of columns or fields means, or "".
+func columnPath(schema columns.Schema, path string) string {
+	for _, matches := range []func(c *columns.Column, name string) bool{
+		func(c *columns.Column, name string) bool { return c.Name == name },
+		func(c *columns.Column, name string) bool { return c.Field == name },
+		(*columns.Column).IsNamed,
+	} {
+		parent, rest, nested := strings.Cut(path, ".")
+		for i := range schema {
+			if c := &schema[i]; matches(c, path) {
+				return c.Name
+			} else if nested && c.Type == columns.Struct && matches(c, parent) {
+				if child := columnPath(c.Children, rest); child != "" {
+					return c.Name + "." + child
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// acceptsPartitioning reports whether a partitioning is that of the plan's destination, or can still become it.
+func (p *Plan) acceptsPartitioning(partitionBy string) bool {
+	if partitionBy == p.Layout.PartitionBy || p.Table != nil && p.Table.awaitsPartitions {
+		return true
+	}
+	has, _, hasErr := p.partitionTerms(p.Layout.PartitionBy)
+	wanted, _, err := p.partitionTerms(partitionBy)
+	return hasErr == nil && err == nil && slices.EqualFunc(has, wanted, func(a, b iceberg.PartitionTerm) bool {
+		return a.Transform == b.Transform && strings.EqualFold(a.Column, b.Column)
+	})
+}
+
+// definePartitions adds a plan's partitioning to the definition of its table, unless the table has its own, or the
+// columns for it are not known yet.
+func (t *Table) definePartitions(plan *Plan, definition *iceberg.Definition) error {
+	if t.loaded != nil && !neverPartitioned(t.loaded) {
+		_, err := datafile.NewPartitioner(t.loaded.Metadata, t.loaded.DefaultSpecID, plan.Columns)
+		if len(plan.Columns) == 0 {
+			return nil
+		}
+		return err
+	}
+	terms, missing, err := plan.partitionTerms(plan.Layout.PartitionBy)
+	switch {
+	case err != nil || missing != "" && len(plan.Columns) == 0:
+		return err
+	case missing != "" && plan.Layout.Schema == SchemaRaw:
+		return fmt.Errorf("cannot partition by %s: fields require --schema infer, connect or registry", missing)
+	case missing != "":
+		return fmt.Errorf("cannot partition by %s: no sampled record has a value for that field outside lists and maps; "+
+			"check its name, or declare an inferred field with --types %[1]s=TYPE", missing)
+	}
+	definition.Partitions = terms
+	_, _, err = definition.Layout()
+	return err
+}
+
+// partition returns the table with the partitions of its definition. It fails if another writer has changed them.
+func (t *Table) partition(ctx context.Context, table *iceberg.Table, terms []iceberg.PartitionTerm) (
+	*iceberg.Table, error,
+) {
+	switch {
+	case t.loaded != nil && table.DefaultSpecID != t.loaded.DefaultSpecID:
+		return nil, errRepartitioned
+	case len(terms) == 0 || !neverPartitioned(table):
+		return table, nil
+	}
+	table, err := iceberg.AddPartitioning(ctx, t.Catalog, terms)
+	if err == nil && !slices.EqualFunc(table.Spec(table.DefaultSpecID).Fields, terms,
+		func(f iceberg.PartitionField, term iceberg.PartitionTerm) bool {
+			source, _ := table.Source(f.SourceID)
+			return term == iceberg.PartitionTerm{Column: source.Name, Transform: f.Transform}
+		}) {
+		return nil, errRepartitioned
+	}
+	return table, err
+}
+
+// placeFiles completes the partitions of the files in a plan's receipts.
+func (p *Plan) placeFiles(files []iceberg.DataFile) []iceberg.DataFile {
+	for i := range files {
+		if files[i].SpecID = p.Table.SpecID; p.Layout.PartitionBy == ByDay {
+			files[i].Values = iceberg.DayTuple(files[i].ReceiptDay)
+		}
+	}
+	return files
+}

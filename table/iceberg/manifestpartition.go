@@ -1,0 +1,179 @@
+package iceberg
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"time"
+)
+
+// typedSpec is a spec whose manifests can be written.
+type typedSpec struct {
+	*Spec
+	transforms []Transform // by field
+}
+
+// decimalSize returns the bytes of a decimal in Avro.
+func decimalSize(precision int) int {
+	return int(math.Ceil((float64(precision)*(math.Ln10/math.Ln2) + 1) / 8))
+}
+
+// avroType returns the JSON of the record of partition values.
+func (s typedSpec) avroType() string {
+	var fields []string
+	for i, f := range s.Fields {
+		result := s.transforms[i].result
+		kind := map[string]string{
+			Boolean: avroBoolean, Int: avroInt, Long: avroLong, String: avroString, Binary: avroBytes, Date: avroDate,
+			Time:        `{"type":"long","logicalType":"time-micros"}`,
+			Timestamp:   `{"type":"long","logicalType":"timestamp-micros","adjust-to-utc":false}`,
+			TimestampTZ: `{"type":"long","logicalType":"timestamp-micros","adjust-to-utc":true}`,
+			UUID:        fmt.Sprintf(`{"type":"fixed","name":"uuid_%d","size":16,"logicalType":"uuid"}`, f.FieldID),
+		}[result]
+		if precision, scale, is := ParseDecimal(result); is {
+			kind = fmt.Sprintf(`{"type":"fixed","name":"decimal_%d","size":%d,"logicalType":"decimal","precision":%d,`+
+				`"scale":%d}`, f.FieldID, decimalSize(precision), precision, scale)
+		}
+		fields = append(fields, avroOptional(f.FieldID, avroName(f.Name), kind))
+	}
+	return avroRecord("r102", fields...)
+}
+
+// encode returns the record of a file's partition values, without logical types.
+func (s typedSpec) encode(f *DataFile) (map[string]any, error) {
+	values, record := f.Values.Split(), map[string]any{}
+	if len(values) != len(s.Fields) {
+		return nil, fmt.Errorf("%s has %d partition values, but spec %d has %d fields", f.Path, len(values), s.ID,
+			len(s.Fields))
+	}
+	for i, v := range values {
+		var value any
+		switch result := s.transforms[i].result; {
+		case v.Kind == NullKind:
+		case result == Boolean:
+			value = v.Number != 0
+		case v.Kind == NumberKind:
+			value = v.Number
+		case result == String:
+			value = string(v.Bytes)
+		default:
+			value = v.Bytes
+			if precision, _, is := ParseDecimal(result); is {
+				value = complementOf(v.unscaled(), max(decimalSize(precision), len(v.Bytes)))
+			}
+		}
+		record[avroName(s.Fields[i].Name)] = value
+	}
+	return record, nil
+}
+
+// decodeTuple returns the values of a record of partition values, whose fields have the order of the spec.
+func decodeTuple(r record) Tuple {
+	var tuple []byte
+	for _, field := range r.shape.fields {
+		name, _ := field["name"].(string)
+		tuple = decodeValue(r.values[name], field["type"], r.shape).Append(tuple)
+	}
+	return Tuple(tuple)
+}
+
+// decodeValue reverts the library's conversion of a logical type.
+func decodeValue(value, avroType any, record *shape) Value {
+	switch value := value.(type) {
+	case bool:
+		if value {
+			return NumberValue(1)
+		}
+		return NumberValue(0)
+	case float32:
+		return NumberValue(int64(math.Float64bits(float64(value))))
+	case float64:
+		return NumberValue(int64(math.Float64bits(value)))
+	case string:
+		return BytesValue([]byte(value))
+	case []byte:
+		return BytesValue(value)
+	case [16]byte:
+		return BytesValue(value[:])
+	case time.Duration:
+		return NumberValue(value.Microseconds())
+	case time.Time:
+		if record.definition(avroType)["logicalType"] != Date {
+			return NumberValue(value.UnixMicro())
+		}
+	case *big.Rat:
+		scale, _ := record.definition(avroType)["scale"].(float64)
+		n := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)
+		return unscaledValue(n.Quo(n.Mul(n, value.Num()), value.Denom()))
+	}
+	if n, is := number(value); is {
+		return NumberValue(n)
+	}
+	return Value{}
+}
+
+// definition returns the object that defines the type of a field. A type's name refers to an earlier field.
+func (s *shape) definition(avroType any) map[string]any {
+	notNull := func(kind any) any {
+		union, _ := kind.([]any)
+		for _, branch := range union {
+			if branch != "null" {
+				return branch
+			}
+		}
+		return kind
+	}
+	object, _ := notNull(avroType).(map[string]any)
+	if name, isName := notNull(avroType).(string); isName {
+		for _, field := range s.fields {
+			if other, _ := notNull(field["type"]).(map[string]any); other["name"] == name {
+				return other
+			}
+		}
+	}
+	return object
+}
+
+// summarize returns the range of each partition field in a manifest that could be encoded. It returns nil if a
+// field is a UUID: Iceberg's libraries disagree on their order, and would skip manifests that they need.
+func (s typedSpec) summarize(entries []entry) []PartitionSummary {
+	if slices.ContainsFunc(s.transforms, func(t Transform) bool { return t.result == UUID }) {
+		return nil
+	}
+	present := make([][]Value, len(s.Fields))
+	for _, e := range entries {
+		for i, v := range e.file.Values.Split() {
+			if v.Kind != NullKind {
+				present[i] = append(present[i], v)
+			}
+		}
+	}
+	summaries := []PartitionSummary{}
+	for i, values := range present {
+		result, compare := s.transforms[i].result, Value.compare
+		if _, _, is := ParseDecimal(result); is {
+			compare = func(a, b Value) int { return a.unscaled().Cmp(b.unscaled()) }
+		}
+		summary := PartitionSummary{ContainsNull: len(values) < len(entries), ContainsNaN: new(false)}
+		if len(values) > 0 {
+			summary.Lower = new(slices.MinFunc(values, compare).bound(result))
+			summary.Upper = new(slices.MaxFunc(values, compare).bound(result))
+		}
+		summaries = append(summaries, summary)
+	}
+	return summaries
+}
+
+// bound returns Iceberg's binary form of a value of a type.
+func (v Value) bound(kind string) []byte {
+	switch {
+	case v.Kind == BytesKind:
+		return v.Bytes
+	case kind == Boolean:
+		return []byte{byte(v.Number)}
+	case kind == Int || kind == Date:
+		return IntBound(int32(v.Number))
+	}
+	return LongBound(v.Number)
+}

@@ -1,0 +1,138 @@
+package iceberg
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"math/big"
+)
+
+// Partition identifies a partition of a table.
+type Partition struct {
+	SpecID int
+	Values Tuple
+}
+
+// Partition returns the file's partition.
+func (f *DataFile) Partition() Partition { return Partition{f.SpecID, f.Values} }
+
+// SetPartition sets the partition of a new file. A delete file must have that of its data file.
+func (f *DataFile) SetPartition(p Partition) { f.SpecID, f.Values = p.SpecID, p.Values }
+
+// Kind says which member of a Value counts.
+type Kind byte
+
+// The kinds of values.
+const (
+	NullKind   Kind = iota
+	NumberKind      // a boolean, an integer, or a date or time in days or microseconds
+	BytesKind       // a string, binary or UUID, or a decimal's unscaled value as a big-endian two's complement
+)
+
+// Value is that of a column or a partition field. It stays the same if the column's type is promoted.
+type Value struct {
+	Kind   Kind
+	Number int64
+	Bytes  []byte
+}
+
+// NumberValue returns a value of NumberKind.
+func NumberValue(n int64) Value { return Value{Kind: NumberKind, Number: n} }
+
+// BytesValue returns a value of BytesKind.
+func BytesValue(data []byte) Value { return Value{Kind: BytesKind, Bytes: data} }
+
+// DecimalValue returns the value of a two's complement of any length.
+func DecimalValue(complement []byte) Value {
+	for len(complement) > 1 && int8(complement[0]) == int8(complement[1])>>7 {
+		complement = complement[1:]
+	}
+	return BytesValue(complement)
+}
+
+// Tuple has a value for each field of a spec: its Kind, and then a varint that is the number or precedes the bytes.
+type Tuple string
+
+// Append appends the value to the bytes of a Tuple.
+func (v Value) Append(tuple []byte) []byte {
+	if v.Kind == BytesKind {
+		v.Number = int64(len(v.Bytes))
+	}
+	return append(binary.AppendVarint(append(tuple, byte(v.Kind)), v.Number), v.Bytes...)
+}
+
+// DayTuple returns the partition of a spec whose only field is a day since 1970, which may be nil.
+func DayTuple(day *int32) Tuple {
+	if day == nil {
+		return Tuple(Value{}.Append(nil))
+	}
+	return Tuple(NumberValue(int64(*day)).Append(nil))
+}
+
+// Split returns the values, or nil if the tuple is corrupt.
+func (t Tuple) Split() (values []Value) {
+	for rest := []byte(t); len(rest) > 0; {
+		n, size := binary.Varint(rest[1:])
+		v := Value{Kind: Kind(rest[0]), Number: n}
+		if size <= 0 || v.Kind > BytesKind {
+			return nil
+		}
+		if rest = rest[1+size:]; v.Kind == BytesKind {
+			if n < 0 || n > int64(len(rest)) {
+				return nil
+			}
+			v, rest = BytesValue(rest[:n:n]), rest[n:]
+		}
+		values = append(values, v)
+	}
+	return values
+}
+
+// Compare orders the tuples of one spec, so that earlier times come first.
+func (t Tuple) Compare(other Tuple) int {
+	a, b := t.Split(), other.Split()
+	for i := range min(len(a), len(b)) {
+		if order := a[i].compare(b[i]); order != 0 {
+			return order
+		}
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+// compare is Iceberg's order, except for decimals.
+func (v Value) compare(other Value) int {
+	return cmp.Or(cmp.Compare(v.Kind, other.Kind), cmp.Compare(v.Number, other.Number),
+		bytes.Compare(v.Bytes, other.Bytes))
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (t Tuple) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, []byte(t)), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *Tuple) UnmarshalText(text []byte) error {
+	data, err := hex.AppendDecode(nil, text)
+	if *t = Tuple(data); err == nil && len(data) > 0 && t.Split() == nil {
+		return errors.New("invalid partition values")
+	}
+	return err
+}
+
+func (v Value) unscaled() *big.Int {
+	n := new(big.Int).SetBytes(v.Bytes)
+	if len(v.Bytes) > 0 && int8(v.Bytes[0]) < 0 {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.Bytes))))
+	}
+	return n
+}
+
+func unscaledValue(n *big.Int) Value { return DecimalValue(complementOf(n, n.BitLen()/8+1)) }
+
+// complementOf returns the two's complement of a number that fits a size.
+func complementOf(n *big.Int, size int) []byte {
+	if n.Sign() < 0 {
+		n = new(big.Int).Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
+	}
+	return n.FillBytes(make([]byte, size))
+}

@@ -1,0 +1,151 @@
+package iceberg
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// keyLastPartitionID is the member of the metadata that has the highest id of a partition field.
+const keyLastPartitionID = "last-partition-id"
+
+// PartitionTerm describes a field of a new spec.
+type PartitionTerm struct {
+	Column    string // a path such as a.b
+	Transform string
+}
+
+// Sources returns the columns that are in no list or map, each with its path as its name.
+func (s *Schema) Sources() []Field { return appendSources(nil, "", s.Fields) }
+
+func appendSources(sources []Field, prefix string, fields []Field) []Field {
+	for _, f := range fields {
+		f.Name = prefix + f.Name
+		if sources = append(sources, f); f.Type == Struct {
+			sources = appendSources(sources, f.Name+".", f.Children)
+		}
+	}
+	return sources
+}
+
+// Source returns one of the Sources by its id, even if it was dropped.
+func (m *Metadata) Source(id int) (_ Field, found bool) {
+	for _, schema := range slices.Backward(append(slices.Clip(m.Schemas), *m.Schema())) {
+		for _, f := range schema.Sources() {
+			if f.ID == id {
+				return f, true
+			}
+		}
+	}
+	return Field{}, false
+}
+
+// Transforms returns those of a spec's fields, or the reason why this package cannot write its manifests.
+func (m *Metadata) Transforms(specID int) (transforms []Transform, _ error) {
+	spec := m.Spec(specID)
+	if spec == nil {
+		return nil, fmt.Errorf("the table has no partition spec %d", specID)
+	}
+	for _, f := range spec.Fields {
+		source, found := m.Source(f.SourceID)
+		if !found {
+			return nil, fmt.Errorf("the table has no column for its partition field %s: change its partitioning", f.Name)
+		}
+		transform, err := NewTransform(f.Transform, source.Type)
+		if err != nil {
+			return nil, fmt.Errorf("cannot partition by the table's column %s: %w: change its partitioning", source.Name, err)
+		}
+		transforms = append(transforms, transform)
+	}
+	return transforms, nil
+}
+
+// Writable reports whether this package can write manifests for a spec.
+func (m *Metadata) Writable(specID int) bool {
+	_, err := m.Transforms(specID)
+	return err == nil
+}
+
+// newSpec returns a spec whose field ids follow lastID.
+func newSpec(schema *Schema, terms []PartitionTerm, lastID int) (Spec, error) {
+	spec, sources, used := Spec{Fields: []PartitionField{}}, schema.Sources(), map[PartitionTerm]bool{}
+	for _, term := range terms {
+		at := slices.IndexFunc(sources, func(f Field) bool { return f.Name == term.Column })
+		if at < 0 {
+			return spec, fmt.Errorf("cannot partition by %s: the table has no such column", term.Column)
+		}
+		t, err := NewTransform(term.Transform, sources[at].Type)
+		if err != nil {
+			return spec, fmt.Errorf("cannot partition by %s: %w", term.Column, err)
+		}
+		kind := PartitionTerm{term.Column, t.name}
+		if t.name == transformYear || t.name == transformMonth || t.name == transformHour {
+			kind.Transform = transformDay // Iceberg allows one unit of time for a column
+		}
+		if used[kind] {
+			return spec, fmt.Errorf("cannot partition by %s twice in the same way: omit one", term.Column)
+		}
+		used[kind] = true
+		name := strings.ReplaceAll(term.Column, ".", "_")
+		if t.name != transformIdentity {
+			name += "_" + t.name
+		}
+		for name != term.Column && schema.Find(name) != nil ||
+			slices.ContainsFunc(spec.Fields, func(f PartitionField) bool { return f.Name == name }) {
+			name += "_"
+		}
+		lastID++
+		spec.Fields = append(spec.Fields, PartitionField{sources[at].ID, lastID, name, term.Transform})
+	}
+	return spec, nil
+}
+
+func (m *Metadata) lastPartitionID() int {
+	id := firstPartitionID - 1
+	_ = json.Unmarshal(m.unknown[keyLastPartitionID], &id) // without it, the specs decide
+	for _, spec := range m.Specs {
+		for _, f := range spec.Fields {
+			id = max(id, f.FieldID)
+		}
+	}
+	return id
+}
+
+// AddPartitioning partitions the future files of a table, unless it has partitions already.
+func AddPartitioning(ctx context.Context, catalog Catalog, terms []PartitionTerm) (*Table, error) {
+	return Transact(ctx, catalog, func(t *Table) (*Commit, error) {
+		if len(t.Spec(t.DefaultSpecID).Fields) > 0 {
+			return nil, nil
+		}
+		spec, err := newSpec(t.Schema(), terms, t.lastPartitionID())
+		for _, other := range t.Specs {
+			spec.ID = max(spec.ID, other.ID+1)
+		}
+		return &Commit{
+			Requirements: []Requirement{
+				{Type: AssertUUID, UUID: t.UUID}, {Type: AssertSchema, SchemaID: new(t.CurrentSchemaID)},
+				{Type: AssertSpec, SpecID: new(t.DefaultSpecID)},
+			},
+			Updates: []TableUpdate{{Action: AddSpec, Spec: &spec}, {Action: SetDefaultSpec, SpecID: new(lastAdded)}},
+		}, err
+	})
+}
+
+// applyToSpecs applies AddSpec or SetDefaultSpec.
+func (m *Metadata) applyToSpecs(u TableUpdate) (err error) {
+	switch {
+	case u.Action == AddSpec && u.Spec != nil:
+		m.Specs, m.unknown = append(slices.Clip(m.Specs), *u.Spec), copyOf(m.unknown)
+		m.unknown[keyLastPartitionID] = fmt.Append(nil, m.lastPartitionID())
+		m.rawSpecs, err = json.Marshal(m.Specs)
+	case u.Action == SetDefaultSpec && u.SpecID != nil:
+		if m.DefaultSpecID = *u.SpecID; *u.SpecID == lastAdded {
+			m.DefaultSpecID = m.Specs[len(m.Specs)-1].ID
+		}
+	default:
+		return errUnknownUpdate
+	}
+	return err
+}
