@@ -249,6 +249,7 @@ var imports = []importRow{
 		packages: "cluster/link/security", may: "broker/auth/acl cluster/link/source metastore/command metastore/image",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
+	{packages: "cluster/link/latest", may: "cluster/link cluster/link/source metastore/image", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "cluster/link/source", may: "broker/record", testsMay: "broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
 	{

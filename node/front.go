@@ -215,6 +215,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		RemoteListOffsetsTimeout: func() time.Duration { return b.Live().Tier.ListOffsetsTimeout },
 		VerifyTransactions:       func() bool { return b.Live().VerifyTransactions },
 		WithFlow:                 objectstore.WithFlow,
+		BehindSource:             newLatestGate(b, p).Behind,
 	}
 }
 

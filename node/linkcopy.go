@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/link/copier"
+	"github.com/firnlog/firn/cluster/link/latest"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
@@ -12,4 +13,8 @@ func newCopier(b *base.Base, replicas *replica.Manager, clientFor func(*image.Li
 	return copier.New(copier.Options{
 		Logger: b.Logger, Registerer: b.Registerer, Metadata: b.Meta, Replicas: replicas, Source: clientFor,
 	})
+}
+
+func newLatestGate(b *base.Base, p *partitions) *latest.Gate {
+	return latest.New(latest.Options{Image: b.Meta.Image, Source: p.sourceOf, Reports: p.copier.Reports})
 }

@@ -118,7 +118,11 @@ func describe(img *image.Image, s *link.Status, sees health.Sight) view.Link {
 			return view.LinkSkipped{Topic: t.Topic, Reason: withoutCode(t.Reason), Deliberate: t.Deliberate}, sees.Topic(t.Topic)
 		}),
 		Groups: visible(s.Groups, func(g link.Group) (view.LinkGroup, bool) {
-			return view.LinkGroup{Group: g.Group, Active: sideOf(g)}, sees.Group(g.Group)
+			topic := func(name string) (string, bool) { return name, sees.Topic(name) }
+			return view.LinkGroup{
+				Group: g.Group, Active: sideOf(g), WaitsFor: visible(g.WaitsFor, topic),
+				SecondsBehind: int64(g.Behind.Seconds()), HeldBy: visible(g.HeldBy, topic),
+			}, sees.Group(g.Group)
 		}),
 		Transactions: visible(s.Transactions, func(t link.Transaction) (view.LinkTransaction, bool) {
 			return describeTransaction(t), sees.Topic(t.Topic)

@@ -122,6 +122,12 @@ type LinkGroup struct {
 	Group string `json:"group"`
 	// `source` until the group is used here, then `here`, or `both` if it is still active at the source.
 	Active string `json:"active"`
+	// The topics whose copy must advance before a consumer gets the group's offsets here.
+	WaitsFor []string `json:"waits_for,omitempty"`
+	// How long newer offsets have waited for the copy. A forced promotion repeats about that much input.
+	SecondsBehind int64 `json:"seconds_behind,omitempty"`
+	// Up to ten topics that those offsets wait for.
+	HeldBy []string `json:"held_by,omitempty"`
 }
 
 // LinkTransaction is a transaction of the source in one partition.

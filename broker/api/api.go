@@ -101,6 +101,9 @@ type Options struct {
 	VerifyTransactions       func() bool          // transaction.partition.verification.enable
 	// WithFlow gives the work of a request its own share of the object store. It may be nil.
 	WithFlow func(ctx context.Context, key any) context.Context
+	// BehindSource returns the linked partitions whose latest offset a client must ask for again. It may wait.
+	BehindSource func(ctx context.Context, client string, compacted map[kafka.TopicPartition]bool,
+	) map[kafka.TopicPartition]bool
 	// ExportsTables allows firn.export.table. An embedded node cannot start the process for it.
 	ExportsTables bool
 }

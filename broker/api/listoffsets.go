@@ -37,6 +37,7 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 		timeout = min(timeout, own)
 	}
 	var written ownWrites
+	var linked linkedEnds
 	for i := range request.Topics {
 		for j := range request.Topics[i].Partitions {
 			asked := &request.Topics[i].Partitions[j]
@@ -44,10 +45,13 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 			if err == nil && reachesToTheEnd(asked.Timestamp) && p.Behind() {
 				written.add(p, p.AwaitTarget())
 			}
+			if err == nil && asked.Timestamp == replica.TimestampLatest && request.ReplicaID != debuggingReplica {
+				linked.add(req, p)
+			}
 		}
 	}
 	reply := later(req, func(ctx context.Context) kmsg.Response {
-		resp := h.listAll(ctx, request, &written)
+		resp := h.listAll(ctx, request, &written, linked.behind(ctx, h))
 		resp.Topics = append(resp.Topics, denied...)
 		return resp
 	})
@@ -66,6 +70,7 @@ func reachesToTheEnd(timestamp int64) bool {
 }
 
 func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest, written *ownWrites,
+	behind map[kafka.TopicPartition]bool,
 ) *kmsg.ListOffsetsResponse {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var searches []offsetLookUp
@@ -102,6 +107,8 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 				switch {
 				case err != nil:
 					lookUp.fail(request, err)
+				case behind[lookUp.partition.TopicPartition()]:
+					lookUp.fail(request, kafka.OffsetNotAvailable)
 				case replica.SearchesRecords(one.Timestamp):
 					searches = append(searches, lookUp)
 				default:

@@ -27,6 +27,9 @@ func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable b
 func (c *Coordinator) fetchStored(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
 	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
 	return c.serve(asked.Group, refuse, func(t turn) (machine.Step, error) {
+		if err := t.checkRenamed(asked); err != nil {
+			return machine.Step{}, err
+		}
 		if c.awaitsOffsets(asked) {
 			return machine.Step{}, kafka.CoordinatorLoadInProgress
 		}

@@ -32,24 +32,37 @@ func (c *Coordinator) StartCopy(group string) (Copy, error) {
 	return Copy{coordinator: c, shard: shard, group: group, since: shard.End()}, nil
 }
 
-// Final makes the copy the last one before a promotion of the sorted topics. It also serves the members that are still
-// waiting for their offsets.
-func (c Copy) Final(topics []string) Copy {
-	c.claim = topics
-	return c
+// CopyResult has the offsets that follow the source, but that Store has not stored.
+type CopyResult struct {
+	Pending  []SourceOffset
+	unstored map[kafka.TopicPartition]SourceOffset // a safe offset is stored in their place
 }
 
 // storedTopic is what a group has in one topic.
 type storedTopic struct {
 	offsets map[int32]Committed
 	floor   map[int32]bool // the offset may only move forward
-	owned   bool           // the group has used the topic here
+	own     map[int32]bool // a member has received the offset here, or a client has committed it
+	owned   bool           // that applies to some partition
+}
+
+// follows reports whether a partition has an offset that the source's may replace.
+func (s storedTopic) follows(partition int32) bool {
+	_, found := s.offsets[partition]
+	return found && !s.own[partition]
 }
 
 func (c Copy) stored(name string) (storedTopic, error) {
 	topic, _ := c.coordinator.options.Cluster.Topics().Named(name)
 	prefix, linkedAt := records.TopicPrefix(c.group, name), c.coordinator.linked(name, 0).LinkedAt
-	stored := storedTopic{map[int32]Committed{}, map[int32]bool{}, len(c.shard.StagedKeys(prefix)) > 0}
+	stored := storedTopic{map[int32]Committed{}, map[int32]bool{}, map[int32]bool{}, false}
+	for _, encoded := range c.shard.StagedKeys(prefix) {
+		key, err := records.ParseKey(encoded)
+		if err != nil {
+			return stored, err
+		}
+		stored.own[key.Partition], stored.owned = true, true
+	}
 	err := c.shard.Scan(prefix, func(encoded []byte, entry coordinator.Entry) error {
 		key, err := records.ParseKey(encoded)
 		if err != nil {
@@ -61,15 +74,18 @@ func (c Copy) stored(name string) (storedTopic, error) {
 			// A topic that the link has adopted, as on the way back, has the commits from before the group left.
 			earlier := one.LeaderEpoch >= kafka.NoLeaderEpoch && value.CommitTimestamp <= linkedAt
 			stored.offsets[key.Partition], stored.floor[key.Partition] = one, earlier || entry.Offset >= c.since
-			stored.owned = stored.owned || one.LeaderEpoch != sharestate.Copied && !earlier
+			if one.LeaderEpoch != sharestate.Copied && !earlier {
+				stored.own[key.Partition], stored.owned = true, true
+			}
 		}
 		return err
 	})
 	return stored, err
 }
 
-// Store commits the offsets that still follow the source, and returns those of them that are pending there.
-func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (pending []SourceOffset, err error) {
+// Store commits the offsets that still follow the source.
+func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (result CopyResult, err error) {
+	result.unstored, err = map[kafka.TopicPartition]SourceOffset{}, c.removeDeleted(ctx, offsets)
 	byTopic, asked := c.byTopic(offsets), &kmsg.OffsetFetchRequestGroup{Group: c.group}
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name})
@@ -79,7 +95,7 @@ func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (pending []Sour
 			if c.coordinator.awaitsOffsets(asked) { // its own come back after an undo
 				return kafka.CoordinatorLoadInProgress
 			}
-			topics, busy := asked.Topics, s.appendedTopics()
+			topics, busy := asked.Topics, s.appendedPartitions()
 			if asked.Topics = nil; s.isShare() {
 				return nil
 			}
@@ -88,17 +104,16 @@ func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (pending []Sour
 				switch stored, err := c.stored(topic.Topic); {
 				case err != nil:
 					return err
-				case !busy[topic.Topic]:
-					changed, waiting := c.plan(topic.Topic, stored, byTopic[topic.Topic], s.reads(topic.Topic))
-					changes, pending = append(changes, changed...), append(pending, waiting...)
-				case !stored.owned: // step waits until the view shows whose records those are
-					asked.Topics = append(asked.Topics, topic)
+				case slices.ContainsFunc(busy[topic.Topic], func(partition int32) bool { return !stored.own[partition] }):
+					asked.Topics = append(asked.Topics, topic) // step waits until the view shows whose records those are
+				default:
+					changes = append(changes, c.plan(topic.Topic, stored, byTopic[topic.Topic], s.reads(topic.Topic), &result)...)
 				}
 			}
 			return r.commitCopies(s, changes)
 		})
 	}
-	return pending, err
+	return result, err
 }
 
 // byTopic has an entry for each topic to be stored or claimed.
@@ -114,46 +129,53 @@ func (c Copy) byTopic(offsets []SourceOffset) map[string][]SourceOffset {
 }
 
 // plan returns the offsets to commit in one topic. read says that members here read it.
-func (c Copy) plan(topic string, stored storedTopic, offsets []SourceOffset, read bool) (
-	changes []Committed, pending []SourceOffset,
-) {
-	_, awaited := slices.BinarySearch(c.claim, topic)
+func (c Copy) plan(topic string, stored storedTopic, offsets []SourceOffset, read bool, result *CopyResult,
+) (changes []Committed) {
 	// After a promotion, deleted offsets must stay deleted.
 	ended := !c.coordinator.linked(topic, 0).Linked && (stored.owned || len(stored.offsets) == 0)
-	if ended || read && (stored.owned || !awaited) {
-		return nil, nil
-	}
-	next, pending := c.merge(stored, offsets)
+	offsets = slices.DeleteFunc(slices.Clone(offsets), func(one SourceOffset) bool {
+		return one.Deleted || stored.own[one.Partition] ||
+			!stored.follows(one.Partition) && (ended || stored.owned && (read || one.Pending))
+	})
+	_, awaited := slices.BinarySearch(c.claim, topic)
+	claims := read && awaited && !slices.ContainsFunc(offsets, func(one SourceOffset) bool { return one.Pending })
+	next := c.merge(stored, offsets, claims, result)
 	for _, partition := range slices.Sorted(maps.Keys(next)) {
 		one := next[partition]
-		if read && len(pending) == 0 {
+		if claims && !stored.own[partition] {
 			one.LeaderEpoch = sharestate.Claimed
 		}
 		if one != stored.offsets[partition] {
 			changes = append(changes, one)
 		}
 	}
-	return changes, pending
+	return changes
 }
 
-// merge lays the source's offsets over the stored ones. In a topic that is used here, they only fill gaps.
-func (c Copy) merge(stored storedTopic, offsets []SourceOffset) (next map[int32]Committed, pending []SourceOffset) {
-	next = maps.Clone(stored.offsets)
+// merge lays the source's offsets over the stored ones. In a topic that is used here, they only move forward.
+func (c Copy) merge(stored storedTopic, offsets []SourceOffset, claims bool, result *CopyResult) map[int32]Committed {
+	next := maps.Clone(stored.offsets)
 	for _, one := range offsets {
 		before, found := next[one.Partition]
-		offset := c.coordinator.linked(one.Topic, one.Partition).limit(c.group, one.Offset)
+		one.Offset = c.coordinator.linked(one.Topic, one.Partition).limit(c.group, one.Offset)
 		switch {
-		case stored.owned && (found || one.Pending):
 		case one.Pending:
-			pending = append(pending, one)
-		case offset >= before.Offset || !stored.floor[one.Partition]:
-			next[one.Partition] = Committed{
-				TopicPartition: one.TopicPartition, Group: c.group, TopicID: one.TopicID, Offset: offset,
-				LeaderEpoch: sharestate.Copied, Metadata: one.Metadata,
+			result.Pending = append(result.Pending, one)
+			continue
+		case one.Offset < before.Offset && (stored.floor[one.Partition] || stored.owned):
+			continue
+		case one.Safe != nil && !claims && one.Offset > max(before.Offset, one.Safe.Offset):
+			if result.unstored[one.TopicPartition] = one; found && before.Offset >= one.Safe.Offset {
+				continue
 			}
+			one.Offset, one.Metadata = one.Safe.Offset, one.Safe.Metadata
+		}
+		next[one.Partition] = Committed{
+			TopicPartition: one.TopicPartition, Group: c.group, TopicID: one.TopicID, Offset: one.Offset,
+			LeaderEpoch: sharestate.Copied, Metadata: one.Metadata,
 		}
 	}
-	return next, pending
+	return next
 }
 
 func (r *registry) commitCopies(s *slot, offsets []Committed) error {
@@ -189,12 +211,12 @@ func (s *slot) reads(topic string) bool {
 	return summary.Members > 0 && (summary.Subscribed == nil || summary.Subscribed(topic))
 }
 
-// appendedTopics returns the topics with offsets that the view does not have yet.
-func (s *slot) appendedTopics() map[string]bool {
-	topics := map[string]bool{}
+// appendedPartitions returns, by topic, the partitions with offsets that the view does not have yet.
+func (s *slot) appendedPartitions() map[string][]int32 {
+	topics := map[string][]int32{}
 	for encoded := range s.appended {
 		key, _ := records.ParseKey([]byte(encoded)) // this process has encoded it
-		topics[key.Topic] = true
+		topics[key.Topic] = append(topics[key.Topic], key.Partition)
 	}
 	return topics
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +20,7 @@ type Links interface {
 	// Retains reports whether the source of a linked topic may still have offsets of a group.
 	Retains(group, topic string) bool
 	// LookUp reads a group's offsets at the sources, and calls then on another goroutine. An error means that the group
-	// must wait for the source. LookUp returns false, and does not call then, if too many reads are in progress.
+	// must wait. LookUp returns false, and does not call then, if too many reads are in progress.
 	LookUp(lookup Lookup, then func(context.Context, []SourceOffset, error)) bool
 }
 
@@ -41,6 +42,10 @@ type Lookup struct {
 	Share   bool
 	Topics  []string // nil for all: admin tools ask so, and do not wait for a source that is down
 	HasCopy bool     // the group is known to have offsets in these topics at the source
+	Members bool     // the group has members here
+	Stable  bool     // the client asks for stable offsets, as most consumers and few tools do
+	// Copied are the partitions of Topics whose offsets here follow the source.
+	Copied []kafka.TopicPartition
 }
 
 // SourceOffset is a committed offset or a share group's start offset at a source.
@@ -50,6 +55,16 @@ type SourceOffset struct {
 	Offset   int64
 	Metadata string
 	Pending  bool // in a transaction, so Offset is unknown
+	Deleted  bool // the source no longer has it
+	// Safe is set if the copy may lack what the group wrote before it committed Offset. Offset is then stored only when a
+	// member receives it.
+	Safe *SafeOffset
+}
+
+// SafeOffset is an offset of a group whose earlier output is completely copied.
+type SafeOffset struct {
+	Offset   int64
+	Metadata string
 }
 
 func (c *Coordinator) linked(topic string, partition int32) LinkedPartition {
@@ -87,14 +102,15 @@ func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireSt
 		return c.fetchStored(asked, requireStable)
 	}
 	answer := coordinator.NewPromise[kmsg.Response]()
-	copying.claim = lookup.Topics
+	copying.claim, lookup.Stable = lookup.Topics, requireStable
 	started := c.options.Links.LookUp(lookup, func(ctx context.Context, offsets []SourceOffset, err error) {
-		var pending []SourceOffset
-		if err == nil {
-			pending, err = copying.Store(ctx, offsets)
+		var result CopyResult
+		mustWait := err != nil
+		if !mustWait {
+			result, err = copying.Store(ctx, offsets)
 		}
 		// A client that does not ask for stable offsets may not know UNSTABLE_OFFSET_COMMIT.
-		if asked.Topics != nil && (err != nil || len(pending) > 0 && !requireStable) {
+		if mustWait || asked.Topics != nil && (err != nil || len(result.Pending) > 0 && !requireStable) {
 			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
 			return
 		}
@@ -103,10 +119,11 @@ func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireSt
 		case <-ctx.Done():
 			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
 		case <-stored.Done():
-			if requireStable {
-				markPending(stored.Value().(*kmsg.OffsetFetchResponse), pending)
+			response := stored.Value().(*kmsg.OffsetFetchResponse)
+			if addUnstored(&response.Groups[0], result.unstored); requireStable {
+				markPending(response, result.Pending)
 			}
-			answer.Resolve(stored.Value())
+			answer.Resolve(response)
 		}
 	})
 	switch {
@@ -126,6 +143,17 @@ func (c Copy) lookupFor(asked *kmsg.OffsetFetchRequestGroup) (Lookup, error) {
 	if err := c.shard.Serving(); err != nil {
 		return lookup, err
 	}
+	r := c.shard.State.(*registry)
+	s, err := r.find(c.group)
+	if err != nil {
+		return lookup, err
+	}
+	defer r.settle(s)
+	if asked.Topics == nil {
+		lookup.HasCopy = s.group != nil
+		return lookup, nil
+	}
+	lookup.Members = s.group != nil && s.group.Summary().Members > 0
 	for _, topic := range asked.Topics {
 		if topic.Topic == "" || !c.coordinator.follows(c.group, topic.Topic) {
 			continue
@@ -134,13 +162,33 @@ func (c Copy) lookupFor(asked *kmsg.OffsetFetchRequestGroup) (Lookup, error) {
 		if err != nil {
 			return lookup, err
 		}
-		if !stored.owned && (len(stored.offsets) > 0 || c.coordinator.linked(topic.Topic, 0).Linked) {
-			lookup.Topics, lookup.HasCopy = append(lookup.Topics, topic.Topic), lookup.HasCopy || len(stored.offsets) > 0
+		if stored.owned && !slices.ContainsFunc(topic.Partitions, stored.follows) ||
+			len(stored.offsets) == 0 && !c.coordinator.linked(topic.Topic, 0).Linked {
+			continue
+		}
+		lookup.Topics, lookup.HasCopy = append(lookup.Topics, topic.Topic), lookup.HasCopy || len(stored.offsets) > 0
+		for _, partition := range slices.Sorted(maps.Keys(stored.offsets)) {
+			if stored.follows(partition) {
+				lookup.Copied = append(lookup.Copied, stored.offsets[partition].TopicPartition)
+			}
 		}
 	}
 	slices.Sort(lookup.Topics)
 	lookup.Topics = slices.Compact(lookup.Topics)
 	return lookup, nil
+}
+
+// addUnstored replaces the safe offsets of a response with the source's newer ones.
+func addUnstored(response *kmsg.OffsetFetchResponseGroup, unstored map[kafka.TopicPartition]SourceOffset) {
+	for _, topic := range response.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			if one, found := unstored[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}]; found &&
+				p.ErrorCode == 0 && p.Offset < one.Offset {
+				p.Offset, p.LeaderEpoch, p.Metadata = one.Offset, int32(kafka.NoLeaderEpoch), &one.Metadata
+			}
+		}
+	}
 }
 
 // markPending withholds the whole topic: a commit in its other partitions would end the copy of the pending one.

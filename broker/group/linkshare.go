@@ -62,6 +62,9 @@ func (c Copy) StoreStarts(ctx context.Context, starts []SourceOffset) error {
 		} else if !isShare {
 			return nil // the name is in use here
 		}
+		if removed, err := c.removeDeletedShare(r, s, starts); removed || err != nil {
+			return err
+		}
 		updates := share.Updates{}
 		for topic, starts := range c.byTopic(starts) {
 			maps.Copy(updates, c.planStarts(group, topic, starts, r.stateEpoch()))
@@ -76,9 +79,9 @@ func (c Copy) StoreStarts(ctx context.Context, starts []SourceOffset) error {
 
 func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset, stateEpoch int32) share.Updates {
 	topic, _ := c.coordinator.options.Cluster.Topics().Named(name)
-	updates, atSource, mark := share.Updates{}, map[kafka.TopicIDPartition]int64{}, sharestate.Copied
+	updates, atSource, mark := share.Updates{}, map[kafka.TopicIDPartition]SourceOffset{}, sharestate.Copied
 	for _, one := range starts {
-		atSource[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}] = one.Offset
+		atSource[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}] = one
 	}
 	if _, awaited := slices.BinarySearch(c.claim, name); awaited {
 		mark = sharestate.Claimed
@@ -95,11 +98,22 @@ func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset,
 		}
 		next := sharestate.State{Epoch: stateEpoch, LeaderEpoch: mark, Start: before.Start}
 		if start, known := atSource[tp]; known {
-			next.Start = p.limit(c.group, start)
+			next.Start = p.limit(c.group, start.startAfter(before.Start))
 		}
 		if next.Start != before.Start || mark != before.LeaderEpoch {
 			updates[tp] = &next
 		}
 	}
 	return updates
+}
+
+// startAfter returns the start offset that replaces a copied one.
+func (o SourceOffset) startAfter(stored int64) int64 {
+	switch {
+	case o.Deleted:
+		return sharestate.Undecided
+	case o.Safe != nil:
+		return min(max(stored, o.Safe.Offset), o.Offset)
+	}
+	return o.Offset
 }

@@ -172,7 +172,7 @@ func (c *Coordinator) commitReturned(ctx context.Context) error {
 		// The first step waits for tombstones of the sweep: what is appended after them is a client's commit.
 		err = c.step(ctx, shard, id, func(*registry, *slot) error { return nil })
 		if err == nil {
-			err = c.step(ctx, shard, id, func(r *registry, s *slot) error { return r.commitSaved(s, returned[id]) })
+			err = c.step(ctx, shard, id, func(r *registry, s *slot) error { return r.commitFinal(s, returned[id]) })
 		}
 		if errs = append(errs, err); err == nil {
 			done = append(done, returned[id]...)

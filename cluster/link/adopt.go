@@ -81,6 +81,15 @@ func (p *pass) adopt(ctx context.Context, topics []image.Heading) error {
 	if err != nil {
 		return err
 	}
+	// A coordinator that knows the topic but not its link would tell a group that it has no offsets.
+	telling, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	if err := p.SyncGroups(telling, p.name, nil); err != nil {
+		for _, topic := range sealed {
+			p.skip(topic.Name, fmt.Errorf("a group coordinator has not learned of the link yet: %w", err))
+		}
+		return nil
+	}
 	return p.continueSealed(ctx, sealed, examined, final)
 }
 

@@ -17,9 +17,15 @@ func (s *Service) serveReports(ctx context.Context, request ReportRequest) ([]Re
 	return s.options.Reports(ctx, request), nil
 }
 
-// collect asks the leaders of some topics. It drops reports from earlier leader epochs.
 func (t *task) collect(ctx context.Context, topics []image.Heading, request ReportRequest) logs {
-	img, requests := t.Metadata.Image(), map[kafka.BrokerID]ReportRequest{}
+	return Collect(ctx, t.Metadata.Image, t.Brokers, topics, request)
+}
+
+// Collect asks the leaders of some topics. It drops reports from earlier leader epochs.
+func Collect(ctx context.Context, current func() *image.Image, brokers rpc.Brokers, topics []image.Heading,
+	request ReportRequest,
+) map[kafka.TopicPartition]*Report {
+	img, requests := current(), map[kafka.BrokerID]ReportRequest{}
 	for _, heading := range topics {
 		topic, found := img.TopicByID(heading.ID)
 		if !found {
@@ -34,8 +40,8 @@ func (t *task) collect(ctx context.Context, topics []image.Heading, request Repo
 		}
 	}
 	found := logs{}
-	results := reportsMethod.CallEach(ctx, t.Brokers, requests)
-	img = t.Metadata.Image()
+	results := reportsMethod.CallEach(ctx, brokers, requests)
+	img = current()
 	for _, result := range results {
 		for i := range result.Response {
 			report := &result.Response[i]

@@ -27,6 +27,11 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 		return blockers, err
 	}
 	for _, topic := range p.topics {
+		if topic.Link.CopiedAgain && slices.ContainsFunc(partitionsOf(topic), func(tp kafka.TopicPartition) bool {
+			return !copied[tp].Readable
+		}) {
+			p.warn("topic %s was copied again and may be incomplete; groups that wrote it do not repeat that input", topic.Name)
+		}
 		polled := p.note(topic.ID, nil).sourceEnds
 		for i, tp := range partitionsOf(topic) {
 			if final[tp].SourceEnd = copied[tp].SourceEnd; i < len(polled) {
@@ -45,6 +50,7 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 	p.result.Warnings = append(p.result.Warnings, reconcile(p.result.Transactions, decisions)...)
 	maps.Copy(copied, final)
 	p.warnOfTorn(copied, slices.Concat(p.topics, others), view)
+	p.finishGroups(ctx, view)
 	return nil, p.store(ctx, final, view)
 }
 
@@ -60,7 +66,7 @@ func (p *promotion) keepsOutcome(open Transaction) bool {
 	return true
 }
 
-// askLostSource reads the ends and the groups' offsets from whatever part of the source responds.
+// askLostSource reads the ends from whatever part of the source responds.
 func (p *promotion) askLostSource(ctx context.Context, others []image.Heading) (view sourceView) {
 	const unknown = "records and commits since the last contact are missing, and cannot be listed"
 	if p.link == nil {
@@ -90,12 +96,41 @@ func (p *promotion) askLostSource(ctx context.Context, others []image.Heading) (
 	if len(silent) > 0 {
 		p.warn("the source does not report the end of %s: records since the last contact may be missing", listed(silent))
 	}
+	return view
+}
+
+// finishGroups stores the last offsets whose output is copied, and says what that means for the groups.
+func (p *promotion) finishGroups(ctx context.Context, view sourceView) {
+	const atLeastOnce = "processing is at least once: groups continue at the last offsets whose output was copied in " +
+		"all topics, and repeat later input, also with exactly-once settings"
+	if p.link == nil {
+		p.warn(atLeastOnce)
+		return
+	}
+	var topics, used []string
+	if view.metadata != nil {
+		topics = namesOf(p.topics)
+	}
 	syncing, cancel := context.WithTimeout(ctx, forceTimeout)
 	defer cancel()
-	if err := p.SyncGroups(syncing, p.name, namesOf(p.topics)); err != nil {
+	if err := p.SyncPassed(syncing, p.name, topics); err != nil {
 		p.warn("groups may read records again, because their latest offsets were not copied: %v", err)
 	}
-	return view
+	asking, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	groups, err := p.Groups(asking, p.name)
+	if len(groups) > 0 || err != nil {
+		p.warn(atLeastOnce)
+	}
+	for _, group := range groups {
+		if group.Here && len(group.WaitsFor) == 0 {
+			used = append(used, group.Group)
+		}
+	}
+	if len(used) > 0 {
+		p.warn("these groups have already started here and keep their offsets; reset those whose output at the source was "+
+			"not copied: %s", listed(used))
+	}
 }
 
 // decisions returns what the source has decided about each open transaction.

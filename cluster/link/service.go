@@ -50,6 +50,8 @@ type Options struct {
 	// SyncGroups returns once the groups have the offsets that the source had at the call. Without topics, it
 	// only stores what it has derived from the promotions.
 	SyncGroups func(ctx context.Context, link string, topics []string) error
+	// SyncPassed stores the newest offsets whose output is copied. Without topics, it does not ask the source.
+	SyncPassed func(ctx context.Context, link string, topics []string) error
 	Groups     func(ctx context.Context, link string) ([]Group, error)
 	CopyAccess func(context.Context, *image.Link) error // ACLs and quotas
 	// UsedTopics returns those of the topics in which a group has a position of its own here.

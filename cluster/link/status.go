@@ -75,6 +75,11 @@ type Warning struct {
 type Group struct {
 	Group                                   string
 	Share, Here, ActiveHere, ActiveAtSource bool
+	// WaitsFor are the topics whose copy must advance before a consumer gets the group's offsets here.
+	WaitsFor []string
+	// Behind is how long newer offsets than the stored ones have waited for the copy, and HeldBy some of its topics.
+	Behind time.Duration
+	HeldBy []string
 }
 
 // Transaction is a transaction of the source in one partition.

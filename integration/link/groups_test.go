@@ -200,10 +200,12 @@ func TestAGroupWaitsForASourceThatIsDownUntilTheLinkIsPaused(t *testing.T) {
 		w.cut()
 		w.Equal("a new group at first", w.target.groupOffset("new"), "COORDINATOR_LOAD_IN_PROGRESS")
 		w.Equal("an admin tool", w.target.Committed("moving"), "[orders-0@2]")
-		w.Eventually("a new group", func() any { return w.target.groupOffset("new") }, -1)
+		time.Sleep(time.Minute)
+		w.Equal("a new group later", w.target.groupOffset("new"), "COORDINATOR_LOAD_IN_PROGRESS")
 		w.Equal("a group of the source", w.target.groupOffset("moving"), "COORDINATOR_LOAD_IN_PROGRESS")
 		w.mustChange(w.target.links().Pause(w.Ctx(), link.Change{Link: "old"}))
 		w.Equal("records", w.Poll(w.target.groupMember("moving")), "2:c 3:d 4:e 5:f")
+		w.Equal("a new group while paused", w.target.groupOffset("new"), -1)
 	})
 }
 
@@ -250,13 +252,13 @@ func TestGroupsAreCopiedAtAPromotionAndFollowUntilTheyMove(t *testing.T) {
 func TestOffsetsBeyondTheCutOfAForcedPromotionSkipNoNewRecord(t *testing.T) {
 	run(t, func(w *world) {
 		w.linkSixOrders()
-		w.withholdRecords()
-		w.source.Write("orders", 0, "lost lost")
 		w.source.Commit("copied", "orders", 0, 8)
 		w.source.setShareStart("workers", 8)
 		w.target.Commit("own", "orders", 0, 7)
 		time.Sleep(twoGroupPolls)
 		w.Equal("before the promotion", w.target.groupOffset("copied"), 8)
+		w.withholdRecords()
+		w.source.Write("orders", 0, "lost lost")
 		w.source.Stop()
 		w.mustChange(w.target.links().Promote(w.Context(), link.Change{Link: "old", Now: true}))
 		w.target.Write("orders", 0, "x y z")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,7 +68,7 @@ func (c *cluster) deleteBelow(offset int64) error {
 }
 
 func (c *cluster) offsetRange() any {
-	client := c.Admin()
+	client := kadm.NewClient(c.Client(kgo.ClientID("firn")))
 	defer client.Close()
 	starts, _ := client.ListStartOffsets(c.Ctx(), "t")
 	ends, _ := client.ListEndOffsets(c.Ctx(), "t")

@@ -51,6 +51,7 @@ func rarePaths() []rarePath {
 		{name: linkPromotedInStorm},
 		{name: linkWaitedForLag},
 		{name: linkMissedRecords},
+		{name: linkJobRepeated},
 		{name: linkCopiedAgain},
 		{name: erasedInStorm},
 		{name: erasedAfterBackup},

@@ -34,6 +34,9 @@ func (m *migration) startClients(a *actor) {
 		t.runUntil(a, m.stopping, atSource)
 	})
 	m.client(a, m.readCopies)
+	if m.job != nil {
+		m.client(a, func(a *actor) { m.job.run(a, m) })
+	}
 	if m.keep || a.random.IntN(2) == 0 {
 		m.client(a, m.deleteAtSource)
 	}
@@ -171,25 +174,32 @@ func (g *movingGroup) commit(a *actor, offset int64, options ...kgo.Opt) {
 	a.tracef("%s has committed offset %d", g.name, offset)
 }
 
-// fetch names the partition, as a consumer does.
+func withoutTopicIDs() kgo.Opt { return kgo.MaxVersions(kversion.V3_5_0()) }
+
 func (g *movingGroup) fetch(a *actor, options ...kgo.Opt) (offset int64) {
-	client := a.client(append(options, kgo.MaxVersions(kversion.V3_5_0()))...) // without topic ids
+	client := a.client(append(options, withoutTopicIDs())...)
 	defer client.Close()
-	a.insist(g.name+" fetches its offset", func(ctx context.Context) error {
-		asked := kmsg.OffsetFetchRequest{
-			Group: g.name, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: linkedLog, Partitions: []int32{0}}},
-		}
-		response, err := asked.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(response.ErrorCode)
-		}
-		if err != nil {
-			return err
-		}
-		offset = response.Topics[0].Partitions[0].Offset
-		return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+	a.insist(g.name+" fetches its offset", func(ctx context.Context) (err error) {
+		offset, err = g.fetchOnce(ctx, client)
+		return err
 	})
 	return offset
+}
+
+// fetchOnce names the partition, as a consumer does.
+func (g *movingGroup) fetchOnce(ctx context.Context, client kmsg.Requestor) (int64, error) {
+	asked := kmsg.OffsetFetchRequest{
+		Group: g.name, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: linkedLog, Partitions: []int32{0}}},
+	}
+	response, err := asked.RequestWith(ctx, client)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return 0, err
+	}
+	fetched := response.Topics[0].Partitions[0]
+	return fetched.Offset, kerr.ErrorForCode(fetched.ErrorCode)
 }
 
 func (g *movingGroup) consume(a *actor, m *migration, until time.Time) {

@@ -74,6 +74,7 @@ func (m *migration) prepareSource(a *actor) {
 	p := m.createAtSource(a, linkedTable, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01",
 		setting("delete.retention.ms", tombstones.Milliseconds()))
 	p.compacted, p.tombstones = time.Now().Add(faultsTimeout), tombstones
+	m.job = &statefulJob{movingGroup: movingGroup{name: jobGroup}, changelog: m.createAtSource(a, linkedChangelog)}
 }
 
 func (m *migration) createAtSource(a *actor, name string, settings ...string) *partition {

@@ -40,7 +40,8 @@ type migration struct {
 	clients             sync.WaitGroup
 	moving              atomic.Bool // the clients of the source are to stop
 	created, earlyMoved chan struct{}
-	early, late         movingGroup // move before and after the promotion
+	early, late         movingGroup  // move before and after the promotion
+	job                 *statefulJob // nil with a lossy source
 
 	// Only the operator uses these fields until the clients have finished.
 	producers []*movingProducer // one for each of tracked
@@ -307,7 +308,9 @@ func (m *migration) continueHere(a *actor) {
 	if len(moved) > 0 {
 		a.work(func(a *actor) { newTransactor("mover", func() []*partition { return moved }).run(a) })
 	}
-	m.late.move(a, m)
+	if m.late.move(a, m); m.job != nil {
+		m.job.move(a, m)
+	}
 	<-m.earlyMoved
 	time.Sleep(upTo(a.random, 8*time.Second))
 	m.noteUnlisted()

@@ -478,6 +478,9 @@ export type LinkSkipped = {
 export type LinkGroup = {
   group: string;
   active: string;
+  waits_for?: string[];
+  seconds_behind?: number;
+  held_by?: string[];
 };
 
 export type LinkTransaction = {

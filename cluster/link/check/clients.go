@@ -31,6 +31,7 @@ func (r *run) checkGroups(ctx context.Context) {
 		r.add(kind{Warning, "no-groups", "The link sees no matching group, so consumers would start without offsets",
 			"If the source has groups, check --groups. " + r.grant("Describe on them")})
 	}
+	inputs := map[string][]source.Commit{}
 	for _, commits := range []map[string]source.Result[[]source.Commit]{
 		r.client.Commits(ctx, consumers), r.client.ShareStarts(ctx, shares),
 	} {
@@ -41,8 +42,10 @@ func (r *run) checkGroups(ctx context.Context) {
 			} else if result.Err != nil {
 				r.add(kind{Error, "groups", "Reading the offsets of these groups failed", ""}.because(result.Err), group)
 			}
+			inputs[group] = result.Value
 		}
 	}
+	r.checkGroupTopics(ctx, inputs)
 }
 
 // checkProducers reports open transactions, and returns the ranges of the source's producer ids. Range 0 is always

@@ -27,6 +27,7 @@ type request struct {
 	Used   bool // asks which of the topics groups have used here
 	Sync   bool // without either, the groups are described
 	Topics []string
+	Now    bool // the promotion is forced. Without topics, the source does not respond
 }
 
 type response struct {
@@ -40,12 +41,21 @@ type response struct {
 // at the source, or a coordinator is down. Without topics it does not contact the source, and only stores the effect of
 // earlier promotions, which must precede the deletion of a link.
 func (f *Follower) Sync(ctx context.Context, name string, topics []string) error {
-	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(topics) > 0 {
+	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics})
+}
+
+// SyncPassed is Sync for a forced promotion. It stores only offsets whose ends the copy has passed in all topics.
+func (f *Follower) SyncPassed(ctx context.Context, name string, topics []string) error {
+	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics, Now: true})
+}
+
+func (f *Follower) sync(ctx context.Context, asked request) error {
+	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(asked.Topics) > 0 {
 		if err := f.CreateOffsetsTopic(ctx); err != nil {
 			return err
 		}
 	}
-	_, err := f.callCoordinators(ctx, request{Link: name, Sync: true, Topics: topics})
+	_, err := f.callCoordinators(ctx, asked)
 	return err
 }
 
@@ -118,6 +128,10 @@ func (f *Follower) serve(ctx context.Context, asked request) (result response, e
 		result.Used = slices.DeleteFunc(asked.Topics, func(topic string) bool { return !used[topic] })
 	case !asked.Sync:
 		result, err = f.describe(l)
+	case asked.Now:
+		if err = f.storePassed(ctx, l, nil, nil); len(asked.Topics) > 0 {
+			err = cmp.Or(f.copyAll(ctx, l, nil).err, err)
+		}
 	case len(asked.Topics) == 0:
 		err = f.storeCuts(ctx, l)
 	default:
@@ -139,7 +153,7 @@ func (f *Follower) serve(ctx context.Context, asked request) (result response, e
 func (f *Follower) describe(l *image.Link) (result response, err error) {
 	state := f.stateOf(l)
 	seen := state.seen.Load()
-	groups, err := f.usage(l)
+	groups, _, err := f.usage(l)
 	err = errors.Join(err, f.options.Coordinator().EachGroup(func(id string, members int) {
 		status, known := groups[id]
 		there := seen.groups[id]
@@ -151,22 +165,45 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 		}
 	}))
 	maps.DeleteFunc(groups, func(id string, _ link.Group) bool { return !state.selects(id) })
+	held := state.backlog.Load()
+	addWaits(groups, held, state.waits.current())
+	result.Problem = held.problem
 	if result.Groups = slices.Collect(maps.Values(groups)); seen.err != nil {
 		result.Problem = seen.err.Error()
 	}
 	return result, err
 }
 
-// usage returns the groups that this broker coordinates and that have offsets in the link's topics.
-func (f *Follower) usage(l *image.Link) (map[string]link.Group, error) {
-	img, groups := f.options.Metadata.Image(), map[string]link.Group{}
+// addWaits says which topics the groups are waiting for.
+func addWaits(groups map[string]link.Group, held *backlog, waiting map[string][]string) {
+	const maxNames = 10 // the list is repeated for each group
+	for id, own := range held.groups {
+		if one, found := groups[id]; found && !one.Here && time.Since(held.since) >= 2*recheckAfter {
+			one.Behind, one.HeldBy = time.Since(held.since), held.topics[:min(len(held.topics), maxNames)]
+			groups[id], waiting[id] = one, append(waiting[id], own...)
+		}
+	}
+	for id, topics := range waiting {
+		one := groups[id]
+		one.Group, one.WaitsFor = id, slices.Compact(slices.Sorted(slices.Values(topics)))
+		groups[id] = one
+	}
+}
+
+// usage returns the groups that this broker coordinates and that have offsets in the link's topics, and the partitions
+// in which those are copies.
+func (f *Follower) usage(l *image.Link) (map[string]link.Group, map[string][]kafka.TopicPartition, error) {
+	img, groups, copied := f.options.Metadata.Image(), map[string]link.Group{}, map[string][]kafka.TopicPartition{}
 	add := func(one group.Committed) {
 		if topic, _ := img.Heading(one.Topic); belongs(topic, l) {
 			here := groups[one.Group].Here || one.LeaderEpoch != sharestate.Copied
 			groups[one.Group] = link.Group{Group: one.Group, Share: one.Share != nil, Here: here}
+			if one.LeaderEpoch == sharestate.Copied {
+				copied[one.Group] = append(copied[one.Group], one.TopicPartition)
+			}
 		}
 	}
-	return groups, f.eachPosition(add)
+	return groups, copied, f.eachPosition(add)
 }
 
 func (f *Follower) eachPosition(visit func(group.Committed)) error {

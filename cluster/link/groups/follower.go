@@ -68,11 +68,17 @@ func identityOf(l *image.Link) identity {
 
 // linkState is what this broker has learned about a link's source. None of it is needed after a restart.
 type linkState struct {
+	selection    link.Selection
 	selects      func(group string) bool
 	wake         chan struct{}
 	warnings     limit.Log
 	seen         atomic.Pointer[survey]
 	failingSince atomic.Pointer[time.Time] // nil while the source responds
+	backlog      atomic.Pointer[backlog]
+	waits        waits
+
+	storing   *limit.Gate // admits one; guards the field below
+	snapshots []*snapshot // that the copy has not passed, oldest first
 }
 
 // New returns a Follower, and registers its RPC.
@@ -146,7 +152,9 @@ func (f *Follower) stateOf(l *image.Link) *linkState {
 		state = &linkState{
 			selects: func(group string) bool { return err == nil && selection.Group(group) },
 			wake:    make(chan struct{}, 1), warnings: limit.Log{Lines: 3, Interval: 5 * time.Minute},
+			selection: selection, storing: limit.NewGate(1), waits: waits{byKey: map[waitKey]wait{}},
 		}
+		state.backlog.Store(&backlog{})
 		state.seen.Store(&survey{})
 		f.links[identityOf(l)] = state
 	}

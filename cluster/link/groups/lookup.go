@@ -22,8 +22,6 @@ const (
 	awaitedTimeout  = 5 * time.Second
 	optionalTimeout = 2 * time.Second
 	storeTimeout    = 5 * time.Second
-	// newGroupAfter is how long a source must have failed before a group without any copy counts as a new one.
-	newGroupAfter = 30 * time.Second
 )
 
 // LookUp implements group.Links.
@@ -60,30 +58,72 @@ func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link
 ) ([]group.SourceOffset, error) {
 	state, timeout := f.stateOf(l), optionalTimeout
 	partitions, required := f.partitionsOf(img, l, lookup.Topics)
-	since := state.failingSince.Load()
-	switch {
-	case len(partitions) == 0 && (lookup.Topics != nil || !f.readsAny(img, l)), !required && since != nil:
+	stores := streamsTopics(lookup, topicsOf(img, l, state, nil))
+	if halted := f.halted(img, l, lookup.Topics); len(stores) > 0 && len(halted) > 0 {
+		state.waits.put(keyOf(lookup), wait{behind: halted}) // the last copy of its offsets may be older than its state
+		return nil, errBehind
+	}
+	switch required = required || len(partitions) > 0 && len(stores) > 0; {
+	case len(partitions) == 0 && (lookup.Topics != nil || !f.readsAny(img, l)),
+		!required && state.failingSince.Load() != nil:
 		return nil, nil
 	case required:
 		timeout = awaitedTimeout
 	}
 	reading, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	read := f.read(reading, l, []string{lookup.Group}, lookup.Share, source.CommitQuery{Partitions: partitions})
-	switch err := read[lookup.Group].err; {
-	case err == nil || !required || ctx.Err() != nil:
-		return read[lookup.Group].offsets, ctx.Err()
-	case !lookup.HasCopy && errors.Is(err, source.ErrUnsupported) && lookup.Share:
-		return nil, nil
-	case !lookup.HasCopy && (errors.Is(err, kafka.GroupAuthorizationFailed) ||
-		since != nil && time.Since(*since) >= newGroupAfter):
-		f.warn(l, "failed to look up a group at the source; it starts as a new group", "group", lookup.Group, "err", err)
-		return nil, nil
-	default:
-		f.warn(l, "failed to read a group's offsets at the source; it waits until the source responds, or the link is "+
-			"paused or promoted", "group", lookup.Group, "err", err)
+	offsets, err := f.readOne(reading, img, l, lookup, partitions)
+	switch {
+	case errors.Is(err, errBehind) && (required || !lookup.HasCopy):
 		return nil, err
+	case err == nil || !required || ctx.Err() != nil:
+		return offsets, ctx.Err()
 	}
+	return nil, f.failedLookup(l, lookup, err)
+}
+
+// failedLookup returns nil for a group that the link will never see.
+func (f *Follower) failedLookup(l *image.Link, lookup group.Lookup, err error) error {
+	switch {
+	case !lookup.HasCopy && errors.Is(err, source.ErrUnsupported) && lookup.Share:
+		return nil
+	case !lookup.HasCopy && errors.Is(err, kafka.GroupAuthorizationFailed):
+		f.warn(l, "failed to look up a group at the source; it starts as a new group", "group", lookup.Group, "err", err)
+		return nil
+	}
+	f.warn(l, "failed to read a group's offsets at the source; it waits until the source responds, or the link is "+
+		"paused or promoted", "group", lookup.Group, "err", err)
+	return err
+}
+
+// readOne returns a group's offsets in the requested topics, if the copy has the records that belong to them.
+func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
+	partitions []kafka.TopicPartition,
+) ([]group.SourceOffset, error) {
+	readings := f.read(ctx, l, []string{lookup.Group}, lookup.Share, source.CommitQuery{Partitions: partitions})
+	copied := slices.DeleteFunc(slices.Clone(lookup.Copied), func(tp kafka.TopicPartition) bool {
+		topic, _ := img.Heading(tp.Topic)
+		return !f.reads(topic, l) // the source was not asked
+	})
+	if lookup.Share && lookup.HasCopy {
+		copied = partitions
+	}
+	f.addDeleted(ctx, l, readings, map[string][]kafka.TopicPartition{lookup.Group: copied})
+	read := readings[lookup.Group]
+	if read.err != nil {
+		return nil, read.err
+	}
+	return f.awaitCopy(ctx, img, l, lookup, slices.DeleteFunc(read.offsets, func(one group.SourceOffset) bool {
+		return lookup.Topics != nil && !slices.Contains(lookup.Topics, one.Topic)
+	}))
+}
+
+// halted returns those of the topics that are paused or stopped.
+func (f *Follower) halted(img *image.Image, l *image.Link, topics []string) []string {
+	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		topic, _ := img.Heading(name)
+		return !belongs(topic, l) || !topic.Linked() || f.reads(topic, l)
+	})
 }
 
 // partitionsOf returns the partitions of those topics that the link reads, and whether any of them is not promoted.
@@ -113,7 +153,9 @@ func (f *Follower) readsAny(img *image.Image, l *image.Link) bool {
 // reading is one group's offsets at the source.
 type reading struct {
 	offsets []group.SourceOffset // in the topics that the link reads
-	absent  bool                 // it has none in any topic
+	commits []source.Commit      // in all topics
+	share   bool
+	absent  bool // it has none in any topic
 	err     error
 }
 
@@ -139,6 +181,7 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 	readings := make(map[string]reading, len(ids))
 	for id, result := range results {
 		one := reading{err: errors.Join(result.Err, err), absent: result.Err == nil && len(result.Value) == 0}
+		one.commits, one.share = result.Value, share
 		for _, commit := range result.Value {
 			topic, found := topics[commit.Topic]
 			if found && topic.Has(commit.Partition) && (topic.Linked() || int(commit.Partition) < len(topic.Link.Cuts)) {

@@ -26,6 +26,8 @@ const (
 	idlePoll = time.Minute
 	// maxStoring groups wait for __consumer_offsets at a time.
 	maxStoring = 64
+	// recheckAfter is when a round looks at the copy again. On a busy source it is always behind at first.
+	recheckAfter = 500 * time.Millisecond
 )
 
 // survey is the result of a round. It is not changed afterwards.
@@ -51,9 +53,13 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 			return
 		}
 		round, cancel := context.WithTimeout(ctx, roundTimeout)
-		seen, err := &survey{}, f.storeCuts(round, l)
+		state.waits.current()
+		seen, err := &survey{}, cmp.Or(f.storeCuts(round, l), f.storePassed(round, l, nil, nil))
 		if f.readsAny(img, l) {
 			seen, wait = f.copyAll(round, l, nil), f.options.Poll
+		}
+		if pause := min(recheckAfter, wait/2); !state.backlog.Load().since.IsZero() && retry.Sleep(round, pause) == nil {
+			err, wait = cmp.Or(err, f.storePassed(round, l, nil, nil)), wait-pause
 		}
 		cancel()
 		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.Heading.Linked) {
@@ -71,7 +77,7 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 
 // copyAll copies the groups that this broker coordinates. It fails if an offset in one of the final topics is pending.
 func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]bool) *survey {
-	state, start := f.stateOf(l), time.Now()
+	state, start, img := f.stateOf(l), time.Now(), f.options.Metadata.Image()
 	listed, err := f.options.Source(l).Groups(ctx)
 	if err != nil && len(listed) == 0 {
 		state.failingSince.CompareAndSwap(nil, &start)
@@ -79,7 +85,7 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	}
 	state.failingSince.Store(nil)
 	// A list omits the groups whose coordinator is down, so those that are known here are asked for too.
-	here, scanErr := f.usage(l)
+	here, copied, scanErr := f.usage(l)
 	seen := &survey{groups: map[string]sourceGroup{}, err: cmp.Or(err, scanErr)}
 	for id, status := range here {
 		seen.groups[id] = sourceGroup{share: status.Share}
@@ -108,9 +114,13 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	maps.Copy(readings, f.read(ctx, l, byKind[true], true, source.CommitQuery{}))
 	f.readFirstOffsets(ctx, l, seen, readings, final)
 	seen.note(readings, state.seen.Load())
-	seen.err = cmp.Or(seen.err, eachGroup(readings, func(id string, read reading) error {
-		return store(ctx, copies[id], seen.groups[id], read, final)
-	}))
+	f.addDeleted(ctx, l, readings, copied)
+	if taken := seen.snapshot(readings, copies); len(taken.groups) > 0 {
+		if taken.ends, err = f.readAllEnds(ctx, img, l); err == nil {
+			err = f.storePassed(ctx, l, taken, final)
+		}
+		seen.err = cmp.Or(seen.err, err)
+	}
 	return seen
 }
 
@@ -132,28 +142,20 @@ func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *su
 	}
 }
 
-func store(ctx context.Context, copying group.Copy, there sourceGroup, read reading, final map[string]bool) error {
-	switch {
-	case errors.Is(read.err, source.ErrUnsupported), !there.listed && errors.Is(read.err, kafka.GroupAuthorizationFailed):
-		return nil // the link cannot see the group
-	case read.err != nil || len(read.offsets) == 0:
-		return read.err
-	case there.share:
-		return copying.StoreStarts(ctx, read.offsets)
-	}
-	var topics []string // sorted like the offsets
-	for _, one := range read.offsets {
-		if final[one.Topic] {
-			topics = append(topics, one.Topic)
+// snapshot collects the readings that have succeeded, and notes the first error of the others.
+func (s *survey) snapshot(readings map[string]reading, copies map[string]group.Copy) *snapshot {
+	taken := &snapshot{at: time.Now(), groups: map[string]polled{}}
+	for _, id := range slices.Sorted(maps.Keys(readings)) {
+		switch read := readings[id]; {
+		case read.err == nil:
+			taken.groups[id] = polled{copies[id], read.share, read.offsets}
+		case errors.Is(read.err, source.ErrUnsupported),
+			!s.groups[id].listed && errors.Is(read.err, kafka.GroupAuthorizationFailed): // the link cannot see the group
+		case s.err == nil:
+			s.err = fmt.Errorf("group %q: %w", id, read.err)
 		}
 	}
-	pending, err := copying.Final(slices.Compact(topics)).Store(ctx, read.offsets)
-	for _, one := range pending {
-		if final[one.Topic] {
-			return fmt.Errorf("its offset in %s is in an open transaction at the source", one.TopicPartition)
-		}
-	}
-	return err
+	return taken
 }
 
 // note records which groups have committed since the round before. A consumer may do so without being a member.
@@ -177,7 +179,7 @@ func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
 	if !slices.ContainsFunc(topics, func(topic image.Heading) bool { return topic.Link.PromotedAt > 0 }) {
 		return nil
 	}
-	here, err := f.usage(l)
+	here, _, err := f.usage(l)
 	return cmp.Or(err, eachGroup(here, func(id string, _ link.Group) error {
 		copying, err := f.options.Coordinator().StartCopy(id)
 		if err != nil {

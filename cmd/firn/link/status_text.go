@@ -122,11 +122,33 @@ func writeWarnings(w io.Writer, link *view.Link) {
 		line(w, "warning: groups active on both sides: %s", listed(both, len(both)))
 		line(w, "         They process records twice. Stop their consumers at the source.")
 	}
+	writeGroupWaits(w, link.Groups)
 	writeSome(w, link.Skipped, func(s view.LinkSkipped) string {
 		return "warning: topic " + s.Topic + " is not copied: " + s.Reason
 	})
 	writeSome(w, link.Events, event)
 	writeSome(w, link.Warnings, func(text string) string { return "warning: " + text })
+}
+
+func writeGroupWaits(w io.Writer, groups []view.LinkGroup) {
+	var waiting []view.LinkGroup
+	var oldest view.LinkGroup
+	for _, group := range groups {
+		if len(group.WaitsFor) > 0 {
+			waiting = append(waiting, group)
+		}
+		if group.SecondsBehind > oldest.SecondsBehind && len(group.HeldBy) > 0 {
+			oldest = group
+		}
+	}
+	writeSome(w, waiting, func(g view.LinkGroup) string {
+		return "note: group " + g.Group + " cannot start here yet: it waits for the copy of " +
+			listed(g.WaitsFor, len(g.WaitsFor))
+	})
+	if oldest.SecondsBehind > 0 {
+		line(w, "note: after `promote --now`, groups would repeat about %s of input: their offsets wait for %s",
+			seconds(oldest.SecondsBehind), listed(oldest.HeldBy, len(oldest.HeldBy)))
+	}
 }
 
 func event(e view.LinkEvent) string {

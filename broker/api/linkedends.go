@@ -1,0 +1,43 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// linkedEnds are the linked partitions whose latest offset an application asks for.
+type linkedEnds struct {
+	client    string // the same on a new connection
+	compacted map[kafka.TopicPartition]bool
+}
+
+func (l *linkedEnds) add(req *wire.Request, p *replica.Partition) {
+	if !p.Linked() || inspectsCopy(req.ClientID) {
+		return
+	}
+	if l.compacted == nil {
+		host, _, _ := net.SplitHostPort(fmt.Sprint(req.Conn.Remote))
+		l.client, l.compacted = fmt.Sprintf("%s %.256s", host, req.ClientID), map[kafka.TopicPartition]bool{}
+		req.Conn.BeforeWait()
+	}
+	l.compacted[p.TopicPartition()] = p.Config().CleanupCompact
+}
+
+func (l *linkedEnds) behind(ctx context.Context, h *Handlers) map[kafka.TopicPartition]bool {
+	if l.compacted == nil {
+		return nil
+	}
+	return h.options.BehindSource(ctx, l.client, l.compacted)
+}
+
+// inspectsCopy recognizes firn's commands, console, links and brokers, which need the end of the copy as it is.
+func inspectsCopy(clientID string) bool {
+	return clientID == "firn" || clientID == ConsoleClientID || strings.HasPrefix(clientID, "firn-link-") ||
+		namesBroker(clientID)
+}

@@ -1,0 +1,78 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/sharestate"
+)
+
+// removeDeleted removes the copies of offsets that the source has deleted, and the group with the last of them. A group
+// that was used here keeps all.
+func (c Copy) removeDeleted(ctx context.Context, offsets []SourceOffset) error {
+	deleted := deletedIn(offsets)
+	if len(deleted) == 0 {
+		return nil
+	}
+	return c.coordinator.step(ctx, c.shard, c.group, func(r *registry, s *slot) error {
+		prefix := records.GroupPrefix(records.OffsetCommit, c.group)
+		if s.group == nil || s.isShare() || len(s.appended) > 0 || len(c.shard.StagedKeys(prefix)) > 0 {
+			return nil
+		}
+		var keys [][]byte
+		used, count := false, 0
+		err := c.shard.Scan(prefix, func(encoded []byte, entry coordinator.Entry) error {
+			key, keyErr := records.ParseKey(encoded)
+			value, err := parseOffset(key, entry)
+			if err := errors.Join(keyErr, err); err != nil {
+				return err
+			}
+			used, count = used || kafka.LeaderEpoch(value.LeaderEpoch) != sharestate.Copied, count+1
+			if deleted[kafka.TopicIDPartition{ID: value.TopicID, Partition: key.Partition}] && entry.Offset < c.since {
+				keys = append(keys, slices.Clone(encoded))
+			}
+			return nil
+		})
+		switch {
+		case err != nil || used || len(keys) == 0:
+			return err
+		case len(keys) == count && s.group.Summary().Empty:
+			return r.remove(s, keys, func(error) {})
+		}
+		return r.removeOffsets(s, keys)
+	})
+}
+
+// removeDeletedShare removes a share group that was never used here, if the source has deleted all its start offsets.
+func (c Copy) removeDeletedShare(r *registry, s *slot, starts []SourceOffset) (removed bool, err error) {
+	deleted := deletedIn(starts)
+	if len(deleted) == 0 || len(deleted) < len(starts) {
+		return false, nil
+	}
+	if s.group == nil {
+		return true, nil
+	}
+	unused := s.inFlight == 0 && s.group.Summary().Empty
+	err = c.coordinator.eachShareState(c.shard, records.GroupPrefix(records.ShareState, c.group), func(one Committed) {
+		unused = unused && one.LeaderEpoch == sharestate.Copied &&
+			(one.Offset == sharestate.Undecided || deleted[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}])
+	})
+	if err != nil || !unused {
+		return false, err
+	}
+	return true, r.remove(s, nil, func(error) {})
+}
+
+func deletedIn(offsets []SourceOffset) map[kafka.TopicIDPartition]bool {
+	deleted := map[kafka.TopicIDPartition]bool{}
+	for _, one := range offsets {
+		if one.Deleted {
+			deleted[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}] = true
+		}
+	}
+	return deleted
+}

@@ -1,0 +1,70 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+const (
+	// catchUpWait lets a copy that follows closely pass the ends of a busy source.
+	catchUpWait = time.Second
+	// leadersTimeout bounds the wait for this cluster's leaders.
+	leadersTimeout = 5 * time.Second
+)
+
+// checkGroupTopics reports the groups whose input or Kafka Streams state is not copied.
+func (r *run) checkGroupTopics(ctx context.Context, commits map[string][]source.Commit) {
+	metadata, err := r.client.Metadata(ctx, nil)
+	if err != nil {
+		r.add(kind{Warning, "not-checked", "Listing the topics of groups failed", ""}.because(err), "groups")
+		return
+	}
+	behind := r.topicsBehind(ctx, metadata)
+	for group, offsets := range commits {
+		inputs := map[string]bool{}
+		for _, commit := range offsets {
+			if r.selection.Topic(commit.Topic) {
+				inputs[commit.Topic] = true
+			}
+		}
+		if len(inputs) == 0 {
+			continue
+		}
+		for _, topic := range metadata.Topics {
+			isState := link.IsStreamsTopic(group, topic.Name)
+			if _, exists := r.image.Heading(topic.Name); isState && !exists &&
+				(!r.selection.Topic(topic.Name) || slices.Contains(r.link.Deleted, topic.Name)) {
+				r.add(kind{Error, "streams-state", "The link copies the offsets of a Kafka Streams application but not these " +
+					"topics, so it would continue here without its state",
+					"Include them, or leave its group out with --groups."}, topic.Name)
+			}
+			if (isState || inputs[topic.Name]) && slices.Contains(behind, topic.Name) {
+				r.add(kind{Warning, "groups-behind", "The copy of " + topic.Name + " is behind. If these groups move now, " +
+					"they wait for it", "Wait with `firn link status " + r.link.Name + " --wait`."}, group)
+			}
+		}
+	}
+}
+
+func (r *run) topicsBehind(ctx context.Context, metadata *source.Metadata) []string {
+	topics := r.image.LinkTopics(r.link.Name)
+	names := make([]string, len(topics))
+	for i, topic := range topics {
+		names[i] = topic.Name
+	}
+	ends := link.ReadEnds(ctx, r.client, r.image, metadata, names)
+	ctx, cancel := context.WithTimeout(ctx, leadersTimeout)
+	defer cancel()
+	for waited := false; ; waited = true {
+		found := link.Collect(ctx, r.Image, r.Brokers, topics, link.ReportRequest{Flush: true})
+		behind := ends.Behind(r.Image(), found, func(string) bool { return false })
+		if len(behind) == 0 || waited || retry.Sleep(ctx, catchUpWait) != nil {
+			return behind
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package link
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// UnknownEnd stands for an end offset that the source has not reported. No copy reaches it.
+const UnknownEnd int64 = math.MaxInt64
+
+// Ends are end offsets of the source. A copy that has passed them has all that was written before they were read.
+type Ends map[kafka.TopicPartition]int64
+
+// ReadEnds reads the ends of topics, with the partitions that are not linked yet. It omits the topics that are
+// promoted, or gone at the source. metadata must cover the topics.
+func ReadEnds(ctx context.Context, client *source.Client, img *image.Image, metadata *source.Metadata, topics []string,
+) Ends {
+	var partitions []kafka.TopicPartition
+	for _, name := range topics {
+		topic, _ := img.Heading(name)
+		from, count := metadata.Topic(name), topic.PartitionCount
+		if topic.Link != nil && (!topic.Linked() || gone(topic, from) || topic.Link.Reason == image.StopGone ||
+			topic.Link.Reason == image.StopRenamed) {
+			continue
+		}
+		if from != nil && from.Err == nil {
+			count = int32(len(from.Partitions))
+		}
+		for i := range count {
+			partitions = append(partitions, kafka.TopicPartition{Topic: name, Partition: i})
+		}
+	}
+	ends := make(Ends, len(partitions))
+	for tp, end := range client.Offsets(ctx, partitions, source.End) {
+		if ends[tp] = end.Value.Offset; end.Err != nil {
+			ends[tp] = UnknownEnd
+		}
+	}
+	return ends
+}
+
+// Lower takes the lower end where another read has the same partition. A later read thus replaces an unknown end, and
+// one that the source has truncated.
+func (e Ends) Lower(other Ends) {
+	for tp, end := range e {
+		if lower, found := other[tp]; found && lower < end {
+			e[tp] = lower
+		}
+	}
+}
+
+// Behind returns the sorted topics whose copies have not passed the ends. In those for which decided is true, the
+// transactions below the ends must have their markers too.
+func (e Ends) Behind(img *image.Image, reports map[kafka.TopicPartition]*Report, decided func(topic string) bool,
+) []string {
+	behind := map[string]bool{}
+	for tp, end := range e {
+		topic, _ := img.Heading(tp.Topic)
+		if reports[tp].Copied(topic, tp.Partition, decided(tp.Topic)) < end {
+			behind[tp.Topic] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(behind))
+}
+
+// Copied returns the offset below which consumers can read the source's records here. r may be nil.
+func (r *Report) Copied(topic image.Heading, partition int32, decided bool) int64 {
+	if r == nil || topic.Link == nil || topic.Link.Forced && topic.Link.State >= image.LinkEnding {
+		return 0 // a forced promotion may have aborted transactions below its cut
+	}
+	end := r.HighWatermark
+	if decided {
+		for _, open := range r.Open {
+			end = min(end, open.FirstOffset)
+		}
+	}
+	// A resumed log may still have records that were written here.
+	if int(partition) < len(topic.Link.Cuts) && topic.Link.Is(image.LinkCopying) && !r.Verified && !r.CaughtUp {
+		end = min(end, topic.Link.Cuts[partition].Offset)
+	}
+	return end
+}
+
+// IsStreamsTopic reports whether a name is that of an internal topic of the Kafka Streams application with a group id.
+func IsStreamsTopic(group, topic string) bool {
+	rest, found := strings.CutPrefix(topic, group)
+	return found && strings.HasPrefix(rest, "-") &&
+		(strings.HasSuffix(rest, "-changelog") || strings.HasSuffix(rest, "-repartition") ||
+			strings.HasSuffix(rest, "-topic") && strings.Contains(strings.ToLower(rest), "-subscription-"))
+}

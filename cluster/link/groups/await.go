@@ -1,0 +1,176 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// catchUpWait is how long a response waits for the copy. One that follows closely needs a round trip.
+	catchUpWait = 500 * time.Millisecond
+	// abandonedAfter is far longer than the pause between two retries of a client.
+	abandonedAfter = 15 * time.Second
+	// maxWaits bounds the memory. Further clients wait for the current ends each time.
+	maxWaits = 10_000
+)
+
+var errBehind = errors.New("the copy is behind the group's offsets")
+
+// wait is a lookup that a client repeats. Its ends stay fixed, so it ends although the source keeps growing.
+type wait struct {
+	offsets []group.SourceOffset
+	ends    link.Ends
+	behind  []string
+	renewed bool // it replaces a wait during which the group committed at the source
+	askedAt time.Time
+}
+
+type waitKey struct {
+	group, topics   string
+	members, stable bool
+}
+
+type waits struct {
+	mu    sync.Mutex // a leaf
+	byKey map[waitKey]wait
+}
+
+func (w *waits) get(key waitKey) (wait, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	one, found := w.byKey[key]
+	return one, found && time.Since(one.askedAt) < abandonedAfter
+}
+
+func (w *waits) put(key waitKey, one wait) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if delete(w.byKey, key); len(one.behind) > 0 && len(w.byKey) < maxWaits {
+		one.askedAt = time.Now()
+		w.byKey[key] = one
+	}
+}
+
+// current forgets abandoned waits, and returns the topics of the others by group.
+func (w *waits) current() map[string][]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.byKey, func(_ waitKey, one wait) bool { return time.Since(one.askedAt) >= abandonedAfter })
+	topics := map[string][]string{}
+	for key, one := range w.byKey {
+		topics[key.group] = append(topics[key.group], one.behind...)
+	}
+	return topics
+}
+
+func keyOf(lookup group.Lookup) waitKey {
+	return waitKey{lookup.Group, strings.Join(lookup.Topics, " "), lookup.Members, lookup.Stable}
+}
+
+// streamsTopics keeps those of some topics that hold the state of a group.
+func streamsTopics(lookup group.Lookup, topics []string) []string {
+	return slices.DeleteFunc(topics, func(name string) bool {
+		return lookup.Share || !link.IsStreamsTopic(lookup.Group, name)
+	})
+}
+
+// readOwnEnds reads the ends of the topics that have the offsets, and of the group's Streams topics.
+func (f *Follower) readOwnEnds(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
+	offsets []group.SourceOffset,
+) (ends link.Ends, stateful bool, err error) {
+	client, state := f.options.Source(l), f.stateOf(l)
+	var inputs, named []string
+	for _, one := range offsets {
+		if !one.Deleted && !one.Pending && !slices.Contains(inputs, one.Topic) {
+			inputs = append(inputs, one.Topic)
+		}
+	}
+	if len(inputs) == 0 {
+		return nil, false, nil
+	}
+	if !lookup.Members && !lookup.Stable { // only for a consumer is it worth looking for topics that are not linked yet
+		named = append(streamsTopics(lookup, topicsOf(img, l, state, nil)), inputs...)
+	}
+	metadata, err := client.Metadata(ctx, slices.Compact(slices.Sorted(slices.Values(named))))
+	if err != nil {
+		return nil, false, err
+	}
+	stores := streamsTopics(lookup, topicsOf(img, l, state, metadata.Topics))
+	return link.ReadEnds(ctx, client, img, metadata, slices.Concat(inputs, stores)), len(stores) > 0, nil
+}
+
+// awaitCopy returns the offsets that a client may get, given those that were just read, or errBehind.
+func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
+	offsets []group.SourceOffset,
+) ([]group.SourceOffset, error) {
+	ends, stateful, err := f.readOwnEnds(ctx, img, l, lookup, offsets)
+	if err != nil {
+		return nil, err
+	}
+	if ends == nil {
+		return offsets, nil
+	}
+	waits, key := &f.stateOf(l).waits, keyOf(lookup)
+	now := wait{offsets: offsets, ends: ends}
+	first, repeated := waits.get(key)
+	if repeated && first.ends != nil {
+		fixed := maps.Clone(ends)
+		fixed.Lower(first.ends)
+		first.ends = fixed
+	} else {
+		first = now
+	}
+	outdated := !slices.Equal(first.offsets, offsets)
+	found := f.watch(ctx, lookup, &first, &now, outdated)
+	switch {
+	case len(now.behind) == 0:
+		first = now
+	case len(first.behind) == 0 && outdated && (stateful || !first.renewed):
+		// The group may have stopped since. If it keeps running on both sides, it repeats records anyway, but state that
+		// is newer than its offsets would stay wrong.
+		first = now
+		first.renewed = true
+	}
+	if waits.put(key, first); len(first.behind) > 0 {
+		return nil, errBehind
+	}
+	offsets = slices.Clone(first.offsets)
+	if !lookup.Share && (lookup.Members || !lookup.Stable && lookup.HasCopy || !f.passesAll(ctx, img, l)) {
+		holdBack(lookup.Group, offsets, nil, found, nil)
+	}
+	return offsets, nil
+}
+
+// watch notes what two waits are behind, after giving the copy a moment.
+func (f *Follower) watch(ctx context.Context, lookup group.Lookup, first, now *wait, outdated bool) reports {
+	isState := func(topic string) bool { return link.IsStreamsTopic(lookup.Group, topic) }
+	backoff, start := retry.Backoff{Min: catchUpWait / 50, Max: catchUpWait / 2}, time.Now()
+	for {
+		found := f.collect(ctx, now.ends)
+		img := f.options.Metadata.Image()
+		first.behind, now.behind = first.ends.Behind(img, found, isState), now.ends.Behind(img, found, isState)
+		if len(now.behind) == 0 || len(first.behind) == 0 && !outdated || time.Since(start) >= catchUpWait ||
+			retry.Sleep(ctx, backoff.Next()) != nil {
+			return found
+		}
+	}
+}
+
+// passesAll reports whether offsets that were just read can be stored without waiting for a poll.
+func (f *Follower) passesAll(ctx context.Context, img *image.Image, l *image.Link) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	ends, err := f.readAllEnds(ctx, img, l)
+	found := f.collect(ctx, ends)
+	return err == nil && len(ends.Behind(f.options.Metadata.Image(), found, always)) == 0
+}

@@ -1,0 +1,241 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// maxSnapshots wait for the copy. With a longer lag they are further apart, and a fail-over repeats more.
+	maxSnapshots = 16
+	// reportsTimeout bounds the wait for this cluster's leaders. A partition without a report counts as behind.
+	reportsTimeout = 2 * time.Second
+	// linkedWithin is how long, besides a poll, offsets wait for a topic that the link has yet to create. It may never.
+	linkedWithin = time.Minute
+	// longestTransaction is Kafka's default transaction.max.timeout.ms.
+	longestTransaction = 15 * time.Minute
+)
+
+type reports = map[kafka.TopicPartition]*link.Report
+
+// snapshot has the offsets of a poll, and the ends of all topics just after they were read. The offsets are stored when
+// the copy has passed the ends, so a group that continues at stored offsets skips no input whose output is missing.
+type snapshot struct {
+	at     time.Time
+	groups map[string]polled // that were read without an error
+	ends   link.Ends
+}
+
+type polled struct {
+	copying group.Copy
+	share   bool
+	offsets []group.SourceOffset
+}
+
+// backlog describes the snapshots that the copy has not passed. It is not changed afterwards.
+type backlog struct {
+	since   time.Time           // of the oldest; zero without one
+	topics  []string            // that are behind its ends
+	groups  map[string][]string // whose newest offsets are not stored, with their own topics among those
+	problem string
+}
+
+func always(string) bool { return true }
+func never(string) bool  { return false }
+
+// topicsOf returns the link's topics that are not promoted, and those of the source that it has yet to create.
+func topicsOf(img *image.Image, l *image.Link, state *linkState, from []source.Topic) (names []string) {
+	for topic := range img.Headings() {
+		if belongs(topic, l) && topic.Linked() {
+			names = append(names, topic.Name)
+		}
+	}
+	for _, topic := range from {
+		_, exists := img.Heading(topic.Name)
+		if !exists && l.Active() && state.selection.Topic(topic.Name) && !slices.Contains(l.Deleted, topic.Name) &&
+			(topic.Link == "" || l.Chain) {
+			names = append(names, topic.Name)
+		}
+	}
+	return names
+}
+
+// readAllEnds needs an image from before the offsets were read, or it might miss a forced promotion.
+func (f *Follower) readAllEnds(ctx context.Context, img *image.Image, l *image.Link) (link.Ends, error) {
+	client := f.options.Source(l)
+	metadata, err := client.Metadata(ctx, nil)
+	if err != nil {
+		return nil, fmt.Errorf("read the source's topics: %w", err)
+	}
+	return link.ReadEnds(ctx, client, img, metadata, topicsOf(img, l, f.stateOf(l), metadata.Topics)), nil
+}
+
+// collect asks the leaders of the topics that have an end.
+func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
+	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
+	defer cancel()
+	var topics []image.Heading
+	for topic := range f.options.Metadata.Image().Headings() {
+		if _, wanted := ends[kafka.TopicPartition{Topic: topic.Name}]; wanted {
+			topics = append(topics, topic)
+		}
+	}
+	return link.Collect(ctx, f.options.Metadata.Image, f.options.Brokers, topics, link.ReportRequest{Flush: true})
+}
+
+// withSnapshot adds a snapshot to a queue. A full one keeps its oldest, so that a slow copy still passes some.
+func withSnapshot(queue []*snapshot, added *snapshot) []*snapshot {
+	at := 0
+	for ; at < len(queue) && !queue[at].at.After(added.at); at++ {
+		queue[at].ends.Lower(added.ends)
+		for id, one := range added.groups {
+			if !slices.ContainsFunc(one.offsets, func(offset group.SourceOffset) bool { return !offset.Deleted }) {
+				delete(queue[at].groups, id) // a deleted group must not return
+			}
+		}
+	}
+	if queue = slices.Insert(queue, at, added); len(queue) <= maxSnapshots {
+		return queue
+	}
+	closest, span := 1, func(i int) time.Duration { return queue[i+1].at.Sub(queue[i-1].at) }
+	for i := 2; i < len(queue)-1; i++ {
+		if span(i) < span(closest) {
+			closest = i
+		}
+	}
+	return slices.Delete(queue, closest, closest+1)
+}
+
+// storePassed queues a snapshot, which may be nil, and stores the newest offsets whose ends the copy has passed.
+// Offsets in the final topics wait only for those topics. It does not contact the source.
+func (f *Follower) storePassed(ctx context.Context, l *image.Link, added *snapshot, final map[string]bool) error {
+	state := f.stateOf(l)
+	if err := state.storing.Enter(ctx); err != nil {
+		return err
+	}
+	defer state.storing.Leave()
+	if added != nil {
+		state.snapshots = withSnapshot(state.snapshots, added)
+	}
+	if len(state.snapshots) == 0 {
+		return nil
+	}
+	all := link.Ends{}
+	for _, s := range state.snapshots {
+		maps.Copy(all, s.ends)
+	}
+	found := f.collect(ctx, all)
+	img, count := f.options.Metadata.Image(), 0
+	if len(final) > 0 {
+		behind := slices.DeleteFunc(added.ends.Behind(img, found, always), func(topic string) bool { return !final[topic] })
+		if len(behind) > 0 && !breakage.LinkPromotesEarly {
+			return fmt.Errorf("the copy of %s is behind them", strings.Join(behind, ", "))
+		}
+	}
+	newest, passed := map[string]polled{}, map[string]polled{}
+	for i, s := range state.snapshots {
+		if maps.Copy(newest, s.groups); len(f.behind(img, s, found, always)) == 0 {
+			maps.Copy(passed, s.groups)
+			count = i + 1
+		}
+	}
+	state.snapshots = slices.Delete(state.snapshots, 0, count)
+	for id, one := range newest {
+		one.offsets = slices.DeleteFunc(slices.Clone(one.offsets), func(offset group.SourceOffset) bool {
+			topic, _ := img.HeadingByID(offset.TopicID)
+			return topic.Name != offset.Topic || !topic.Linked() && !f.reads(topic, l)
+		})
+		holdBack(id, one.offsets, passed[id].offsets, found, final)
+		newest[id] = one
+	}
+	if len(topicsOf(img, l, state, nil)) == 0 {
+		state.snapshots = nil // the copy has ended
+	}
+	state.backlog.Store(f.backlogOf(img, state.snapshots, newest, found))
+	return eachGroup(newest, func(_ string, one polled) error { return one.store(ctx, final) })
+}
+
+func (f *Follower) behind(img *image.Image, s *snapshot, found reports, decided func(string) bool) []string {
+	return slices.DeleteFunc(s.ends.Behind(img, found, decided), func(name string) bool {
+		_, exists := img.Heading(name)
+		return !exists && time.Since(s.at) > linkedWithin+f.options.Poll
+	})
+}
+
+// holdBack marks the offsets that are ahead of those whose ends were passed. Without such an offset the copy's first
+// record is safe, whereas no offset at all would let auto.offset.reset skip to the end.
+func holdBack(id string, offsets, passed []group.SourceOffset, found reports, final map[string]bool) {
+	before := make(map[kafka.TopicIDPartition]group.SourceOffset, len(passed))
+	for _, one := range passed {
+		before[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}] = one
+	}
+	for i := range offsets {
+		one := &offsets[i]
+		last := before[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}]
+		safe := group.SafeOffset{Offset: max(last.Offset, 0), Metadata: last.Metadata}
+		if r := found[one.TopicPartition]; r != nil && !kafka.IsImportPosition(id) {
+			safe.Offset = max(safe.Offset, r.Start)
+		}
+		if safe.Offset < one.Offset && !final[one.Topic] {
+			one.Safe = &safe
+		}
+	}
+}
+
+func (p polled) store(ctx context.Context, final map[string]bool) (err error) {
+	var result group.CopyResult
+	switch {
+	case len(p.offsets) == 0:
+	case p.share:
+		err = p.copying.StoreStarts(ctx, p.offsets)
+	default:
+		result, err = p.copying.Store(ctx, p.offsets)
+	}
+	for _, one := range result.Pending {
+		if final[one.Topic] {
+			return fmt.Errorf("its offset in %s is in an open transaction at the source", one.TopicPartition)
+		}
+	}
+	if kafka.CodeOf(err) == kafka.NotCoordinator && len(final) == 0 {
+		return nil // the group has moved since the snapshot
+	}
+	return err
+}
+
+func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[string]polled, found reports) *backlog {
+	if len(queue) == 0 {
+		return &backlog{}
+	}
+	b := &backlog{since: queue[0].at, topics: f.behind(img, queue[0], found, always), groups: map[string][]string{}}
+	uncopied := f.behind(img, queue[0], found, never)
+	for id, one := range newest {
+		ahead, reads := false, map[string]bool{}
+		for _, offset := range one.offsets {
+			ahead, reads[offset.Topic] = ahead || offset.Safe != nil, true
+		}
+		if !ahead {
+			continue
+		}
+		b.groups[id] = nil
+		for _, topic := range uncopied {
+			if reads[topic] || link.IsStreamsTopic(id, topic) {
+				b.groups[id] = append(b.groups[id], topic)
+			}
+		}
+	}
+	if len(uncopied) == 0 && len(b.groups) > 0 && time.Since(b.since) > longestTransaction {
+		b.problem = "their offsets have waited over 15 minutes for an open transaction; end it at the source"
+	}
+	return b
+}

@@ -1,0 +1,158 @@
+package latest
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/cluster/link"
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+const (
+	// A response waits this long for the source's ends, and then for the copy.
+	sourceTimeout = 2 * time.Second
+	catchUpWait   = 500 * time.Millisecond
+	// downAfter is the silence of a source after which only requests for compacted topics still try it.
+	downAfter = 5 * time.Second
+	// abandonedAfter is far longer than the pause between two retries of a client.
+	abandonedAfter = 15 * time.Second
+	// maxReads bounds the connections to sources.
+	maxReads = 32
+	// maxWaits bounds the memory. Further clients wait for the current ends each time.
+	maxWaits = 100_000
+)
+
+// Options are the dependencies of a Gate. All are required.
+type Options struct {
+	Image   func() *image.Image
+	Source  func(*image.Link) *source.Client
+	Reports func(link.ReportRequest) []link.Report // of the partitions that this broker leads
+}
+
+// Gate remembers the source's ends as of each waiting client's first request, so a busy source starves nobody.
+type Gate struct {
+	options Options
+	reads   *limit.Gate
+
+	mu      sync.Mutex // a leaf
+	waits   map[waitKey]wait
+	sweptAt time.Time
+}
+
+type waitKey struct {
+	client    string
+	partition kafka.TopicPartition
+}
+
+type wait struct {
+	end     int64
+	askedAt time.Time
+}
+
+type reports = map[kafka.TopicPartition]*link.Report
+
+// New returns a Gate.
+func New(options Options) *Gate {
+	return &Gate{options: options, reads: limit.NewGate(maxReads), waits: map[waitKey]wait{}}
+}
+
+// Behind returns the partitions whose latest offset a client must ask for again. compacted has an entry for each
+// requested partition. Without a response of the source, a compacted one waits, and others use the last known end.
+func (g *Gate) Behind(ctx context.Context, client string, compacted map[kafka.TopicPartition]bool,
+) map[kafka.TopicPartition]bool {
+	found := g.copying(compacted)
+	ends := g.readEnds(ctx, found, compacted)
+	ends.Lower(g.recall(client, ends))
+	backoff, start := retry.Backoff{Min: catchUpWait / 100, Max: catchUpWait / 4}, time.Now()
+	for {
+		img, behind, now := g.options.Image(), map[kafka.TopicPartition]bool{}, g.copying(compacted)
+		for tp, end := range ends {
+			topic, _ := img.Heading(tp.Topic)
+			if now[tp].Copied(topic, tp.Partition, false) < end {
+				behind[tp] = true
+			}
+		}
+		if len(behind) == 0 || time.Since(start) >= catchUpWait || retry.Sleep(ctx, backoff.Next()) != nil {
+			g.remember(client, ends, len(behind) > 0)
+			return behind
+		}
+	}
+}
+
+// copying returns the reports of those partitions whose copy is neither paused, stopped nor promoted.
+func (g *Gate) copying(partitions map[kafka.TopicPartition]bool) reports {
+	img, names, found := g.options.Image(), map[kafka.TopicID]string{}, reports{}
+	for tp := range partitions {
+		if topic, _ := img.Heading(tp.Topic); topic.Link.Unsealed().Is(image.LinkCopying) {
+			names[topic.ID] = topic.Name
+		}
+	}
+	for _, r := range g.options.Reports(link.ReportRequest{Topics: slices.Collect(maps.Keys(names)), Flush: true}) {
+		tp := kafka.TopicPartition{Topic: names[r.Partition.ID], Partition: r.Partition.Partition}
+		if _, asked := partitions[tp]; asked && r.Stop == "" {
+			found[tp] = &r
+		}
+	}
+	return found
+}
+
+func (g *Gate) readEnds(ctx context.Context, found reports, compacted map[kafka.TopicPartition]bool) link.Ends {
+	img, ends, byLink := g.options.Image(), link.Ends{}, map[string][]kafka.TopicPartition{}
+	for tp, r := range found {
+		if ends[tp] = r.SourceEnd; compacted[tp] {
+			ends[tp] = link.UnknownEnd
+		}
+		down := r.Waiting != "" && !r.Verified && r.SinceContact > downAfter
+		if topic, _ := img.Heading(tp.Topic); topic.Link != nil && (compacted[tp] || !down) {
+			byLink[topic.Link.Name] = append(byLink[topic.Link.Name], tp)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	if len(byLink) == 0 || g.reads.Enter(ctx) != nil {
+		return ends
+	}
+	defer g.reads.Leave()
+	for _, l := range img.Links() {
+		for tp, end := range g.options.Source(l).Offsets(ctx, byLink[l.Name], source.End) {
+			if end.Err == nil {
+				ends[tp] = end.Value.Offset
+			}
+		}
+	}
+	return ends
+}
+
+func (g *Gate) recall(client string, current link.Ends) link.Ends {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	first := link.Ends{}
+	for tp := range current {
+		if w, found := g.waits[waitKey{client, tp}]; found && time.Since(w.askedAt) < abandonedAfter {
+			first[tp] = w.end
+		}
+	}
+	return first
+}
+
+// remember keeps all ends of a request that has failed in part, because some clients repeat the whole of it.
+func (g *Gate) remember(client string, ends link.Ends, waiting bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.sweptAt) >= abandonedAfter {
+		maps.DeleteFunc(g.waits, func(_ waitKey, w wait) bool { return time.Since(w.askedAt) >= abandonedAfter })
+		g.sweptAt = time.Now()
+	}
+	for tp, end := range ends {
+		if delete(g.waits, waitKey{client, tp}); waiting && len(g.waits) < maxWaits {
+			g.waits[waitKey{client, tp}] = wait{end, time.Now()}
+		}
+	}
+}
