@@ -27,6 +27,8 @@ type Access struct {
 	TLS *keystore.Store
 	// Logins name the caller and open sessions. If they are nil, its certificate names it.
 	Logins Logins
+	// Catalog is nil if Logins is, or if the listener has no Iceberg catalog.
+	Catalog CatalogLogins
 	// Authorizer judges callers, and so asks each for a login; nil allows everything.
 	Authorizer *acl.Authorizer
 	Audit      *audit.Log
@@ -120,9 +122,9 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 		who.Principal, who.holds = ticket.Principal, ticket.Holds
 		return who, refusedLogin(err, refusedPassword)
 	case a.Logins != nil && strings.EqualFold(scheme, "Bearer"):
-		ticket, err := a.Logins.TokenTicket(r.Context(), r.RemoteAddr, strings.TrimSpace(token))
+		ticket, err := s.bearerTicket(r, strings.TrimSpace(token))
 		who.Principal, who.holds = ticket.Principal, ticket.Holds
-		return who, refusedLogin(err, refusedToken)
+		return who, err
 	case a.Logins != nil:
 		err = errors.New("authentication required: send a user name and password, or a bearer token")
 	case hasCertificate(r):

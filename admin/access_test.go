@@ -86,7 +86,7 @@ func callAs(s *Server, pattern, user, password string) *httptest.ResponseRecorde
 func closedRoutes(s *Server) []call.Route {
 	return slices.DeleteFunc(s.Table(), func(r call.Route) bool {
 		return r.Pattern == "/" || r.Pattern == "GET /healthz" || r.Pattern == "GET /readyz" ||
-			strings.HasSuffix(r.Pattern, view.PathSession)
+			strings.HasSuffix(r.Pattern, view.PathSession) || r.Pattern == "POST /iceberg/v1/oauth/tokens" // the two logins
 	})
 }
 

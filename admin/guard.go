@@ -36,8 +36,8 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			return
 		}
 		if host := hostOf(r.Host); !forEverybody(r.URL.Path) && !s.knows(host) {
-			s.fail(w, http.StatusForbidden, fmt.Errorf("%q is not a known host name of this node: use its IP address, or set "+
-				"firn.http.hosts=%s", host, host))
+			s.reject(w, r, http.StatusForbidden, fmt.Errorf("%q is not a known host name of this node: use its IP address, "+
+				"or set firn.http.hosts=%s", host, host))
 			return
 		}
 		next.ServeHTTP(w, r)

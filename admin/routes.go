@@ -49,6 +49,8 @@ func (s *Server) Table() []call.Route {
 		plain("POST "+view.PathSession, call.Public, s.logIn,
 			"Takes a [Login], sets the session cookie and returns the [Session]. Scripts do not need a session."),
 		plain("DELETE "+view.PathSession, call.Public, s.logOut, "Ends the session and returns a [Session]."),
+		plain("POST "+call.IcebergPath+"/v1/oauth/tokens", call.Public, s.issueToken, "Takes a user and a password as "+
+			"OAuth2 client credentials, and returns a [token for the Iceberg catalog](../guides/query-engines.md#log-in)."),
 	)
 	routes = append(routes, s.options.Routes...)
 	routes = append(routes, s.pageRoutes()...)
@@ -75,10 +77,10 @@ func (s *Server) routes() http.Handler {
 	return s.ownCluster(mux)
 }
 
-func (s *Server) notYet(w http.ResponseWriter, _ *http.Request) {
-	s.fail(w, http.StatusServiceUnavailable, s.options.Ready())
+func (s *Server) notYet(w http.ResponseWriter, r *http.Request) {
+	s.reject(w, r, http.StatusServiceUnavailable, s.options.Ready())
 }
 
 func (s *Server) notFound(w http.ResponseWriter, r *http.Request) {
-	s.fail(w, http.StatusNotFound, fmt.Errorf("no such route: %s %s", r.Method, r.URL.Path))
+	s.reject(w, r, http.StatusNotFound, fmt.Errorf("no such route: %s %s", r.Method, r.URL.Path))
 }

@@ -169,5 +169,5 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request, err error) {
 	if s.options.Access.Logins != nil && r.Header.Get(view.HeaderConsole) == "" && !errors.Is(err, errSessionOver) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="firn", charset="UTF-8"`)
 	}
-	s.fail(w, http.StatusUnauthorized, err)
+	s.reject(w, r, http.StatusUnauthorized, err)
 }

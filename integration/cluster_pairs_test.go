@@ -270,7 +270,7 @@ func TestATopicThatComesBackUnderAnotherNameHasTheACLsOfThatName(t *testing.T) {
 		c.answers(alice.Broker(int(topic.Partitions[0].Leader)), names.Request(wire.KeyFetch), kafka.TopicAuthorizationFailed)
 
 		const load = "GET /iceberg/v1/namespaces/web/tables/t"
-		c.expectResponse(1, load, 403)
+		c.expectResponse(1, load, 404)
 		c.changeACLs(apitest.CreateACLs("ALLOW alice READ TOPIC secret"))
 		c.expectResponse(1, load, 200)
 	})

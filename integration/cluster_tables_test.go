@@ -214,8 +214,8 @@ func TestTablesRequireReadAndBelongToOneTopic(t *testing.T) {
 		c.configure(1, "secret", "firn.export.table=")
 		c.configure(1, "t", "firn.export.table=web.s") // naming the table gives no access to it
 		c.sleep(time.Second)
-		c.expectResponse(1, "GET"+namespaces+"/web/tables/s", 403, "ForbiddenException", "READ the table's topic")
-		c.expectResponse(1, "HEAD"+namespaces+"/web/tables/s", 403)
+		c.expectResponse(1, "GET"+namespaces+"/web/tables/s", 404, "NoSuchTableException")
+		c.expectResponse(1, "HEAD"+namespaces+"/web/tables/s", 404)
 		c.changeACLs(apitest.CreateACLs("ALLOW alice READ TOPIC secret"))
 		c.expectResponse(1, "GET"+namespaces, 200, `"namespaces":[["web"]]`)
 		c.expectResponse(1, "GET"+namespaces+"/web/tables/s", 200, `"metadata-location":"s3://shared/lake/web/s/metadata/v`)

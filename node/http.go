@@ -13,7 +13,7 @@ func httpAccess(b *base.Base) admin.Access {
 		ClosedMetrics: cfg.MetricsLogin, ReadOnly: !cfg.Write && !b.Config.HTTPOnLoopback(),
 	}
 	if logins := b.Logins.Listener(b.Config.HTTPLogins()); logins != nil {
-		access.Logins, access.Closed = logins, cfg.Listener != ""
+		access.Logins, access.Catalog, access.Closed = logins, logins, cfg.Listener != ""
 	}
 	if access.TLS != nil && access.TLS.RequiresClientCertificate() {
 		access.Closed = true

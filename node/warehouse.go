@@ -17,7 +17,8 @@ import (
 
 // warehouseRoutes returns the routes of the read-only Iceberg catalog.
 func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
-	return warehouse.Routes(b.Meta.Image, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
+	location := warehouseOf(&b.Config)
+	return warehouse.Routes(b.Meta.Image, location, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
 		switch export := b.Config.Export; {
 		case httpSkipsLogins(b): // a table's metadata has the names of its records' fields
 			return nil, nil, call.Refuse(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+
@@ -28,7 +29,7 @@ func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
 		case export.Warehouse == "":
 			return objectstore.NewPrefixed(h.bucket, config.WarehousePrefix), func() error { return nil }, nil
 		}
-		store, err := objectstore.OpenForReading(ctx, warehouseOf(&b.Config), objectstore.Dependencies{
+		store, err := objectstore.OpenForReading(ctx, location, objectstore.Dependencies{
 			Logger: b.Logger, Registerer: prometheus.NewRegistry(), FS: deps.FS, Rand: newRand(),
 		})
 		if errors.Is(err, fs.ErrNotExist) { // the first table creates the directory

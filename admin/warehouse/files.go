@@ -60,7 +60,7 @@ func (f files) newest(ctx context.Context, namespace, name string) (file objects
 		})
 	}
 	if err == nil && highest == 0 {
-		err = fmt.Errorf("%w: %.600q", errNoTable, namespace+"."+name)
+		err = noTable(namespace, name)
 	}
 	return file, err
 }
@@ -94,7 +94,12 @@ func (f files) load(ctx context.Context, namespace, name string) (loaded, error)
 	}
 	topic := parsed.Properties["firn.topic"]
 	if topic == "" {
-		return loaded{}, fmt.Errorf("%w: %s.%s was not exported from a topic", errNoTable, namespace, name)
+		return loaded{}, noTable(namespace, name)
 	}
 	return loaded{metadata: data, file: parsed.Location + "/metadata/" + path.Base(file.Key), topic: topic}, nil
+}
+
+// noTable has one text for all causes, so that a caller cannot tell which tables exist.
+func noTable(namespace, name string) error {
+	return fmt.Errorf("%w, or was not exported from a topic that you may describe: %.600q", errNoTable, namespace+"."+name)
 }

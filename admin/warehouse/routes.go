@@ -2,9 +2,9 @@ package warehouse
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/internal/limit"
@@ -13,7 +13,7 @@ import (
 )
 
 // Path is the catalog's URI on the HTTP listener.
-const Path = "/iceberg"
+const Path = call.IcebergPath
 
 // maxRequests are served at a time. Each may hold a metadata file.
 const maxRequests = 8
@@ -28,26 +28,28 @@ type Opener func(ctx context.Context) (bucket objectstore.Bucket, release func()
 
 type catalog struct {
 	image    func() *image.Image
+	location string
 	open     Opener
 	requests *limit.Gate
 }
 
-// Routes returns the routes of the catalog.
-func Routes(img func() *image.Image, open Opener) []call.Route {
+// Routes returns the routes of the catalog. location is the URL of the warehouse.
+func Routes(img func() *image.Image, location string, open Opener) []call.Route {
 	const (
 		namespaces = Path + "/v1/namespaces"
 		lists      = "lists the tables whose topics allow Read"
 		rejected   = "Fails with 403: the catalog is read-only."
 	)
-	c := &catalog{image: img, open: open, requests: limit.NewGate(maxRequests)}
+	c := &catalog{image: img, location: location, open: open, requests: limit.NewGate(maxRequests)}
 	readOnly := withErrors(func(http.ResponseWriter, *http.Request, *call.Caller) error {
 		return call.Refuse(http.StatusForbidden, "this catalog is read-only: the cluster writes its tables from the topics "+
 			"that have firn.export.table")
 	})
 	return []call.Route{
 		{
-			Pattern: "GET " + Path + "/v1/config", Handler: c.serve(config), Needs: "authentication",
-			Description: "Returns the endpoints of the [Iceberg REST catalog](../guides/managed-tables.md#query-the-tables).",
+			Pattern: "GET " + Path + "/v1/config", Handler: c.serve(c.config), Needs: "authentication",
+			Description: "Returns the endpoints of the [Iceberg REST catalog](../guides/query-engines.md), and the address " +
+				"of its object store.",
 		},
 		{
 			Pattern: "GET " + namespaces, Handler: c.serve((*request).listNamespaces), Needs: lists,
@@ -73,10 +75,23 @@ func Routes(img func() *image.Image, open Opener) []call.Route {
 // document is a response in the format of Iceberg's REST specification.
 type document map[string]any
 
-func config(*request) (document, error) {
+// config has the store's address as defaults, which a client's own properties override: it may reach the store under
+// another name. A table's config would override the client's.
+func (c *catalog) config(r *request) (document, error) {
+	store, err := objectstore.AddressOf(r.Context(), c.location)
+	if err != nil {
+		return nil, err
+	}
+	defaults := document{}
+	if store != nil {
+		defaults["client.region"], defaults["s3.path-style-access"] = store.Region, strconv.FormatBool(store.PathStyle)
+		if store.Endpoint != "" {
+			defaults["s3.endpoint"] = store.Endpoint
+		}
+	}
 	const namespaces = "/v1/{prefix}/namespaces"
 	const namespace, table = namespaces + "/{namespace}", namespaces + "/{namespace}/tables/{table}"
-	return document{"defaults": document{}, "overrides": document{}, "endpoints": []string{
+	return document{"defaults": defaults, "overrides": document{}, "endpoints": []string{
 		"GET " + namespaces, "GET " + namespace, "HEAD " + namespace, "GET " + namespace + "/tables", "GET " + table,
 		"HEAD " + table,
 	}}, nil
@@ -112,20 +127,14 @@ func withErrors(handler call.Handler) call.Handler {
 		if err == nil {
 			return nil
 		}
-		status, kind := call.StatusOf(err), "ServiceUnavailableException"
+		status, kind := call.StatusOf(err), ""
 		switch {
 		case errors.Is(err, errNoNamespace):
 			status, kind = http.StatusNotFound, "NoSuchNamespaceException"
 		case errors.Is(err, errNoTable):
 			status, kind = http.StatusNotFound, "NoSuchTableException"
-		case status == http.StatusForbidden:
-			kind = "ForbiddenException"
-		case status == http.StatusBadRequest:
-			kind = "BadRequestException"
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(status)
-		_ = json.NewEncoder(w).Encode(document{"error": document{"message": err.Error(), "type": kind, "code": status}})
+		call.WriteIcebergError(w, status, kind, err)
 		return nil
 	}
 }

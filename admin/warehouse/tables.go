@@ -98,12 +98,18 @@ func (r *request) topicOf(namespace, name string) (string, error) {
 
 // loadTable authorizes by the topic that the table itself records: anybody may name a table in a topic's settings.
 func (r *request) loadTable() (document, error) {
-	table, err := r.files.load(r.Context(), r.PathValue("namespace"), r.PathValue("table"))
+	namespace, name := r.PathValue("namespace"), r.PathValue("table")
+	table, err := r.files.load(r.Context(), namespace, name)
+	if errors.Is(err, errUnreadable) && !r.caller.May(access.Describe, acl.Cluster()) {
+		if topic, unknown := r.topicOf(namespace, name); unknown != nil || !r.caller.SeesTopic(topic) {
+			err = noTable(namespace, name)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	if err = r.caller.Need(access.Read, acl.Topic(table.topic)); err != nil && !r.caller.SeesTopic(table.topic) {
-		err = call.Refuse(http.StatusForbidden, "%s is not authorized to READ the table's topic", r.caller.Who.Principal)
+		err = noTable(namespace, name)
 	}
 	if err != nil {
 		return nil, err

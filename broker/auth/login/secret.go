@@ -16,10 +16,12 @@ const (
 	secretKey      = "scram.salt.secret" //nolint:gosec // a name
 )
 
-// MissingSecret returns the command that stores the secret for the salts of unknown users, if it is due.
+// MissingSecret returns the command that stores the secret, if it is due. It also signs catalog tokens.
 func MissingSecret(img *image.Image, listeners map[string]Config) (store command.AlterConfigs, due bool) {
 	for _, listener := range listeners {
-		due = due || slices.Contains(listener.Mechanisms, ScramSHA256) || slices.Contains(listener.Mechanisms, ScramSHA512)
+		for _, mechanism := range []string{ScramSHA256, ScramSHA512, Plain} {
+			due = due || slices.Contains(listener.Mechanisms, mechanism)
+		}
 	}
 	if !due || img.BrokerConfig(SecretResource)[secretKey] != "" || hasOlderBroker(img) {
 		return store, false
@@ -35,4 +37,14 @@ func MissingSecret(img *image.Image, listeners map[string]Config) (store command
 func hasOlderBroker(img *image.Image) bool {
 	return len(img.Voters) > 0 &&
 		slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return !img.PublishesSettings(broker.ID) })
+}
+
+// clusterSecret returns the stored secret, or "".
+func (u *users) clusterSecret() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.image == nil {
+		return ""
+	}
+	return u.image.BrokerConfig(SecretResource)[secretKey]
 }

@@ -32,8 +32,8 @@ func TestF189SaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
 	if _, due := MissingSecret(one, listeners); due {
 		t.Error("the secret is replaced")
 	}
-	if _, due := MissingSecret(&bare, map[string]Config{"L": {Mechanisms: []string{Plain}}}); due {
-		t.Error("a secret is stored without SCRAM")
+	if _, due := MissingSecret(&bare, map[string]Config{"L": {Mechanisms: []string{"OAUTHBEARER"}}}); due {
+		t.Error("a secret is stored without passwords")
 	}
 	for level, want := range map[int16]bool{1: false, 2: true} {
 		mixed := bare

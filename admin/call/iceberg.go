@@ -1,0 +1,23 @@
+package call
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+)
+
+// IcebergPath is the URI of the Iceberg REST catalog on the HTTP listener.
+const IcebergPath = "/iceberg"
+
+// WriteIcebergError responds in the format that Iceberg's clients parse. An empty kind is derived from the status.
+func WriteIcebergError(w http.ResponseWriter, status int, kind string, err error) {
+	kind = cmp.Or(kind, map[int]string{
+		http.StatusBadRequest: "BadRequestException", http.StatusUnauthorized: "NotAuthorizedException",
+		http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "NotFoundException",
+	}[status], "ServiceUnavailableException")
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]any{ // a client that went away needs no response
+		"error": map[string]any{"message": err.Error(), "type": kind, "code": status},
+	})
+}

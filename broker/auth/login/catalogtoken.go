@@ -1,0 +1,82 @@
+package login
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn/internal/access"
+)
+
+const (
+	// CatalogTokenPrefix starts a token for the Iceberg catalog: PREFIX USER~EXPIRY~SIGNATURE. No JWT starts with it.
+	CatalogTokenPrefix = "firn1~"
+	// CatalogTokenLifetime bounds the use of a stolen token. Only the password gets a new one.
+	CatalogTokenLifetime = time.Hour
+)
+
+// IssueCatalogToken is CheckPassword for a client that sends a token afterwards. Nothing is stored: the token is valid
+// on all nodes and across restarts, until it expires or the user's password changes.
+func (l *Listener) IssueCatalogToken(ctx context.Context, remote, name, password string) (string, error) {
+	// Before the check: a change in between invalidates the token.
+	token, _ := l.catalogToken(l.signingSecret(), name, time.Now().Add(CatalogTokenLifetime))
+	if _, err := l.CheckPassword(ctx, remote, name, password); err != nil {
+		return "", err
+	}
+	return token, nil
+}
+
+// CatalogTicket is PasswordTicket for a token of IssueCatalogToken.
+func (l *Listener) CatalogTicket(ctx context.Context, remote, token string) (Ticket, error) {
+	const how = "HTTP catalog token"
+	encoded, rest, _ := strings.Cut(strings.TrimPrefix(token, CatalogTokenPrefix), "~")
+	digits, _, _ := strings.Cut(rest, "~")
+	name, _ := base64.RawURLEncoding.DecodeString(encoded) // a malformed token differs from the expected one
+	seconds, _ := strconv.ParseInt(digits, 10, 64)
+	expires := time.Unix(seconds, 0)
+	signedWith := func(secret string) bool {
+		expected, known := l.catalogToken(secret, string(name), expires)
+		return hmac.Equal([]byte(token), []byte(expected)) && known
+	}
+	holds := func() bool {
+		return time.Now().Before(expires) && (signedWith(l.signingSecret()) || signedWith(string(l.checked.key)))
+	}
+	if !holds() {
+		return Ticket{}, l.turnAway(ctx, remote, how,
+			refuse(badToken, "the token is invalid or has expired, or its user's password has changed"))
+	}
+	return Ticket{Principal: l.letIn(remote, how, string(name)), Expires: expires, Holds: holds}, nil
+}
+
+// signingSecret returns the cluster's secret, or one of this process while the cluster has none.
+func (l *Listener) signingSecret() string {
+	if secret := l.users.clusterSecret(); secret != "" {
+		return secret
+	}
+	return string(l.checked.key)
+}
+
+// catalogToken signs a user's current credentials, and reports whether there are any.
+func (l *Listener) catalogToken(secret, name string, expires time.Time) (token string, known bool) {
+	key := sha256.Sum256([]byte(CatalogTokenPrefix + secret)) // the secret has another use
+	token = fmt.Sprintf("%s%s~%d~", CatalogTokenPrefix, base64.RawURLEncoding.EncodeToString([]byte(name)), expires.Unix())
+	plain, known := l.passwords[name]
+	mac := hmac.New(sha256.New, key[:])
+	mac.Write([]byte(token))
+	mac.Write(plain[:])
+	for _, offered := range []string{ScramSHA256, ScramSHA512} {
+		mechanism, _ := scramMechanism(offered)
+		credential, stored := l.credential(access.CredentialID{User: name, Mechanism: mechanism})
+		if stored && slices.Contains(l.config.Mechanisms, offered) {
+			known = true
+			mac.Write(credential.StoredKey)
+		}
+	}
+	return token + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)), known
+}
