@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -26,14 +27,17 @@ const (
 	maxResponseBytes = 256 << 20
 	// readAttempts bounds a request that is safe to repeat. The waits add up to six seconds.
 	readAttempts = 6
+	// maxRetryAfter bounds each wait that a catalog asks for.
+	maxRetryAfter = 30 * time.Second
 	// maxMessageBytes bounds what an error quotes from a response.
 	maxMessageBytes = 500
 )
 
 // statusError is a response that reports a failure.
 type statusError struct {
-	status  int
-	message string
+	status     int
+	message    string
+	retryAfter time.Duration
 }
 
 func (e *statusError) Error() string {
@@ -48,6 +52,24 @@ func statusOf(err error) int {
 	return 0
 }
 
+// retryAfter returns how long the catalog has asked to wait after a failure.
+func retryAfter(err error) time.Duration {
+	if failure, ok := errors.AsType[*statusError](err); ok {
+		return failure.retryAfter
+	}
+	return 0
+}
+
+// parseRetryAfter reads seconds or a date.
+func parseRetryAfter(header string) (wait time.Duration) {
+	if seconds, err := strconv.ParseInt(header, 10, 32); err == nil {
+		wait = time.Duration(seconds) * time.Second
+	} else if date, err := http.ParseTime(header); err == nil {
+		wait = time.Until(date)
+	}
+	return min(max(wait, 0), maxRetryAfter)
+}
+
 // client sends authenticated requests to a catalog.
 type client struct {
 	http    *http.Client
@@ -56,6 +78,8 @@ type client struct {
 	secrets []string
 	tokens  *tokens
 	signer  *signer // nil without SigV4
+
+	wantsCredentials bool
 }
 
 func newClient(ctx context.Context, c config) (*client, error) {
@@ -67,9 +91,7 @@ func newClient(ctx context.Context, c config) (*client, error) {
 	}}
 	cl.headers.Set("Accept", "application/json")
 	cl.headers.Set("User-Agent", "firn")
-	if c[accessKeyID] == "" {
-		cl.headers.Set("X-Iceberg-Access-Delegation", "vended-credentials")
-	}
+	cl.wantsCredentials = c.asksForCredentials()
 	for name, value := range c {
 		header, isHeader := strings.CutPrefix(name, "header.")
 		if (isHeader || name == "token") && strings.ContainsFunc(value, unicode.IsControl) {
@@ -81,7 +103,7 @@ func newClient(ctx context.Context, c config) (*client, error) {
 	}
 	kind := strings.ToLower(c["rest.auth.type"])
 	if !slices.Contains([]string{"", "none", "oauth2", "sigv4"}, kind) {
-		return nil, fmt.Errorf("rest.auth.type=%s is not supported: use token, credential or rest.sigv4-enabled", kind)
+		return nil, errors.New("this rest.auth.type is not supported: use token, credential or rest.sigv4-enabled")
 	}
 	var err error
 	if cl.tokens, err = newTokens(c, cl); err != nil {
@@ -110,15 +132,23 @@ func (c *client) post(ctx context.Context, path string, document, into any) erro
 // errNoResponse marks a request that may or may not have reached the server.
 var errNoResponse = errors.New("no response")
 
+func isThrottled(err error) bool { return statusOf(err) == http.StatusTooManyRequests }
+
+func isTemporary(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return errors.Is(err, errNoResponse) && !untrusted || statusOf(err) >= http.StatusInternalServerError ||
+		isThrottled(err) || statusOf(err) == http.StatusRequestTimeout
+}
+
 func repeat(ctx context.Context, attempt func() error) error {
+	return repeatIf(ctx, isTemporary, attempt)
+}
+
+func repeatIf(ctx context.Context, temporary func(error) bool, attempt func() error) error {
 	backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
 	for n := 1; ; n++ {
 		err := attempt()
-		status := statusOf(err)
-		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-		temporary := errors.Is(err, errNoResponse) && !untrusted || status >= http.StatusInternalServerError ||
-			status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
-		if !temporary || n == readAttempts || retry.Sleep(ctx, backoff.Next()) != nil {
+		if !temporary(err) || n == readAttempts || retry.Sleep(ctx, max(backoff.Next(), retryAfter(err))) != nil {
 			return err
 		}
 	}
@@ -137,6 +167,7 @@ func (c *client) call(ctx context.Context, method, path string, body []byte, int
 		}
 		err = c.send(ctx, method, path, token, body, into)
 	}
+	path, _, _ = strings.Cut(path, "?") // errors do not quote properties
 	switch status := statusOf(err); {
 	case err == nil:
 		return nil
@@ -184,7 +215,10 @@ func (c *client) exchange(request *http.Request, into any, secrets ...string) er
 	case len(data) > maxResponseBytes:
 		return fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
 	case response.StatusCode/100 != 2:
-		return &statusError{status: response.StatusCode, message: redact(messageOf(data), append(secrets, c.secrets...))}
+		return &statusError{
+			status: response.StatusCode, message: redact(messageOf(data), append(secrets, c.secrets...)),
+			retryAfter: parseRetryAfter(response.Header.Get("Retry-After")),
+		}
 	case into == nil:
 		return nil
 	}

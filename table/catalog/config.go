@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/firnlog/firn/internal/properties"
@@ -42,7 +43,7 @@ func loadConfig(argument string) (config, error) {
 		}
 		isREST := strings.EqualFold(value, "rest") || strings.HasSuffix(value, ".RESTCatalog")
 		if property != "uri" && value != "" && !isREST {
-			return nil, fmt.Errorf("%s=%s is not supported: %s", property, value, onlyREST)
+			return nil, fmt.Errorf("this %s is not supported: %s", property, onlyREST)
 		}
 	}
 	if c["uri"] == "" {
@@ -105,7 +106,27 @@ func readConfig(name string) (config, error) {
 			return nil, fmt.Errorf("%s: %w", entry.Origin, err)
 		}
 	}
-	return c, nil
+	return c, c.checkLineBreaks()
+}
+
+// checkLineBreaks rejects a secret that was appended to a line without a line break. These properties go into URLs,
+// which errors name, or to servers that may quote them.
+func (c config) checkLineBreaks() error {
+	secret := regexp.MustCompile(`(?i)(token|credential|secret|password|access-key(-id)?|sse\.key|header\.[\w-]+)\s*=`)
+	for _, name := range []string{
+		"type", "uri", "warehouse", "prefix", "namespace-separator", "oauth2-server-uri", "scope", "audience", "resource",
+		"rest.signing-name", "rest.signing-region", "s3.endpoint", "s3.region", "client.region", "s3.path-style-access",
+		"s3.sse.key",
+	} {
+		value := c[name]
+		if name == "oauth2-server-uri" { // its parameters may be secrets, and are never shown
+			value, _, _ = strings.Cut(value, "?")
+		}
+		if secret.MatchString(value) {
+			return fmt.Errorf("the catalog property %s contains a secret property: put each on its own line", name)
+		}
+	}
+	return nil
 }
 
 // parseURI returns a catalog's base URL, and the value of its only allowed parameter.

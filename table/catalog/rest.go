@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -26,6 +28,8 @@ type rest struct {
 	name      string
 	to        *url.URL // may be nil
 	deps      objectstore.Dependencies
+
+	cannotVend atomic.Bool // the catalog has rejected a request for credentials
 
 	mu      sync.Mutex // guards the fields below
 	storage *iceberg.Storage
@@ -64,7 +68,10 @@ func openREST(ctx context.Context, options Options, to *url.URL) (*Handle, error
 	}, nil
 }
 
-func (r *rest) selfMaintained() bool { return r.config["rest.signing-name"] == "s3tables" }
+// selfMaintained recognizes S3 Tables, at its own endpoint or at Glue's.
+func (r *rest) selfMaintained() bool {
+	return r.config["rest.signing-name"] == "s3tables" || strings.Contains(r.config["warehouse"], "s3tablescatalog")
+}
 
 // configure merges the catalog's configuration with the user's. Authentication stays as the user has set it.
 func (r *rest) configure(ctx context.Context, own config) error {
@@ -120,7 +127,8 @@ func (r *rest) tablePath() string {
 // Load implements iceberg.Catalog.
 func (r *rest) Load(ctx context.Context) (*iceberg.Table, error) {
 	var response tableResponse
-	if err := r.client.get(ctx, r.tablePath(), &response); statusOf(err) == http.StatusNotFound {
+	err := r.withCredentials(func(c *client) error { return c.get(ctx, r.tablePath(), &response) })
+	if statusOf(err) == http.StatusNotFound {
 		return nil, fmt.Errorf("%w: %w", iceberg.ErrNoTable, err)
 	} else if err != nil {
 		return nil, err
@@ -151,8 +159,8 @@ func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceb
 	}
 	var response tableResponse
 	// A repeated creation does no harm: at most one succeeds.
-	err = repeat(ctx, func() error {
-		return r.client.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response)
+	err = r.withCredentials(func(c *client) error {
+		return repeat(ctx, func() error { return c.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response) })
 	})
 	if statusOf(err) == http.StatusBadRequest && r.to == nil {
 		return nil, fmt.Errorf("%w; if the catalog needs a location, pass --to", err)
@@ -191,10 +199,13 @@ func (r *rest) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.C
 		iceberg.Commit
 	}{map[string]any{"namespace": r.namespace, "name": r.name}, commit}
 	var response tableResponse
-	switch err := r.client.post(ctx, r.tablePath(), request, &response); {
+	// A throttled commit was not applied. After any other failure, the caller must load the table first.
+	err := repeatIf(ctx, isThrottled, func() error { return r.client.post(ctx, r.tablePath(), request, &response) })
+	switch {
 	case statusOf(err) == http.StatusConflict:
 		return nil, fmt.Errorf("%w: %w", iceberg.ErrConflict, err)
 	case err != nil:
+		_ = retry.Sleep(ctx, retryAfter(err)) // the next request reports a cancellation
 		return nil, err
 	case response.Metadata == nil:
 		return nil, errors.New("the catalog's response to a commit has no metadata")

@@ -90,7 +90,7 @@ func (r *rest) storageOf(ctx context.Context, tableLocation string, granted acce
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.storage, r.stores = iceberg.NewStorage(tableLocation, store), append(r.stores, store)
+	r.storage, r.stores = iceberg.NewStorage(tableLocation, unlisted{store}), append(r.stores, store)
 	return r.storage, nil
 }
 
@@ -116,7 +116,7 @@ func storeURL(location string, c config, to *url.URL) (*url.URL, error) {
 	case "kms":
 		parameters["sse"], parameters["sse_kms_key"] = sse, c["s3.sse.key"]
 	default:
-		return nil, fmt.Errorf("s3.sse.type=%s is not supported: use s3 or kms", sse)
+		return nil, errors.New("this s3.sse.type is not supported: use s3 or kms")
 	}
 	query := url.Values{}
 	for name, value := range parameters {
@@ -144,7 +144,7 @@ func (r *rest) credentials(location string, first config) func(context.Context) 
 			return initial, nil
 		}
 		var granted access
-		if err := r.client.get(ctx, r.tablePath(), &granted); err != nil {
+		if err := r.client.vending().get(ctx, r.tablePath(), &granted); err != nil {
 			return objectstore.Credentials{}, err
 		}
 		keys := keysOf(granted.over(nil, location))

@@ -53,7 +53,7 @@ func (l Ledger) Alone(ctx context.Context, self Runner, dead func(Runner) bool, 
 	running.Wait()
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), beatInterval)
 	defer cancel()
-	_ = l.Bucket.Delete(ending, claimKey) // else the next run waits for the silence
+	_ = l.remove(ending, claimKey) // else the next run waits for the silence
 	return err
 }
 

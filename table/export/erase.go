@@ -55,6 +55,10 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	} else if err != nil {
 		return 0, err
 	}
+	if e.Table.SelfMaintained {
+		return 0, errors.New("S3 Tables does not let firn delete a table's files: set firn.export.table= for the topic, " +
+			"and delete the rows or the table with another engine")
+	}
 	if err := x.findLost(ctx); err != nil {
 		return 0, err
 	}

@@ -1,10 +1,8 @@
 package export
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
@@ -137,40 +135,4 @@ func (l Ledger) checkNoFiles(ctx context.Context, topicID string) error {
 		}
 		return nil
 	})
-}
-
-func (l Ledger) read(ctx context.Context, key string, into any) (found bool, err error) {
-	info, err := l.Bucket.Stat(ctx, key)
-	data := make([]byte, min(info.Size, maxDocumentBytes))
-	if err == nil {
-		_, err = l.Bucket.Get(ctx, key, 0, data)
-	}
-	if errors.Is(err, objectstore.ErrNotFound) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	if err := json.Unmarshal(data, into); err != nil {
-		return false, fmt.Errorf("%s in the destination is %w: %w", key, errDamaged, err)
-	}
-	return true, nil
-}
-
-var errDamaged = errors.New("corrupt")
-
-func (l Ledger) write(ctx context.Context, key string, document any) error {
-	data, err := json.Marshal(document)
-	if err != nil {
-		return err
-	}
-	return l.Bucket.Put(ctx, key, bytes.NewReader(data), int64(len(data)), objectstore.PutOptions{})
-}
-
-func (l Ledger) create(ctx context.Context, key string, document any) (created bool, err error) {
-	data, err := json.Marshal(document)
-	if err != nil {
-		return false, err
-	}
-	return l.Bucket.PutIfAbsent(ctx, key, data)
 }

@@ -36,16 +36,36 @@ func (t *Table) drop(ctx context.Context, plan *Plan) error {
 			return err
 		}
 	}
+	return t.closePlan(ctx, plan)
+}
+
+// closePlan removes a plan's document, unless another plan has taken its place.
+func (t *Table) closePlan(ctx context.Context, plan *Plan) error {
 	key := openPlanKey(plan.Table.Previous)
 	if open, err := t.openPlan(ctx, key); open == nil || open.ID != plan.ID {
 		return err
 	}
-	return t.ledger().Bucket.Delete(ctx, key)
+	return t.ledger().remove(ctx, key)
+}
+
+// sweepUnlisted removes what can be found of a committed plan without a listing.
+func (t *Table) sweepUnlisted(ctx context.Context, plan *Plan) {
+	if plan.Table == nil || t.closePlan(ctx, plan) != nil || t.SelfMaintained {
+		return
+	}
+	keys := []string{pinKey(plan)}
+	for _, r := range plan.Ranges() {
+		keys = append(keys, receiptKey(plan, r))
+	}
+	_ = t.ledger().Bucket.Delete(ctx, keys...) // they do no harm
 }
 
 // sweep removes what a committed plan and earlier ones have left in _firn/. The next commit repeats what fails.
 func (t *Table) sweep(ctx context.Context, plan *Plan) {
 	keys, err := t.list(ctx, workPrefix)
+	if isUnsupported(err) {
+		t.sweepUnlisted(ctx, plan)
+	}
 	if err != nil {
 		return
 	}
@@ -59,7 +79,7 @@ func (t *Table) sweep(ctx context.Context, plan *Plan) {
 			return
 		case open == nil:
 		case open.ID == plan.ID:
-			_ = t.ledger().Bucket.Delete(ctx, key)
+			_ = t.ledger().remove(ctx, key)
 		default:
 			others = append(others, open)
 		}

@@ -94,8 +94,14 @@ func Erase(ctx context.Context, catalog iceberg.Catalog, erasure Erasure) (rows 
 }
 
 func checkErasable(t *iceberg.Table) error {
+	// Nessie reports false unless the property is set, and does not show its references in the table.
+	if sharesFiles(t.Metadata) && t.Properties["nessie.commit.id"] != "" {
+		return errors.New("Nessie protects the table's files: set its property gc.enabled=true until the erasure is " +
+			"done. The table then becomes unreadable in Nessie's other branches, tags and earlier commits")
+	}
 	if sharesFiles(t.Metadata) {
-		return errors.New("the table's property gc.enabled is false, so its files must not be deleted: remove the property")
+		return errors.New("the table's property gc.enabled is false, so its files must not be deleted: set it to true " +
+			"if no other table uses them")
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Refs)) {
 		if name != iceberg.Main {

@@ -1,0 +1,63 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// readableKey is an object that shows whether credentials that cannot list can read.
+const readableKey = ownPrefix + "/readable.json"
+
+// unlisted is a table's location, whose credentials may not allow a listing. S3 then responds to a request for a
+// missing object with 403.
+type unlisted struct{ objectstore.Bucket }
+
+// Unwrap returns the bucket, for objectstore.VersionsOf.
+func (u unlisted) Unwrap() objectstore.Bucket { return u.Bucket }
+
+// Stat implements objectstore.Bucket.
+func (u unlisted) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, error) {
+	info, err := u.Bucket.Stat(ctx, key)
+	return info, u.explain(ctx, key, err)
+}
+
+// Get implements objectstore.Bucket.
+func (u unlisted) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	n, err := u.Bucket.Get(ctx, key, offset, dst)
+	return n, u.explain(ctx, key, err)
+}
+
+func (u unlisted) explain(ctx context.Context, key string, err error) error {
+	failure, ok := errors.AsType[*objectstore.Error](err)
+	if !ok || !errors.Is(err, objectstore.ErrDenied) || !u.isMissing(ctx, key) {
+		return err
+	}
+	missing := *failure
+	missing.Kind, missing.Err = objectstore.ErrNotFound, nil
+	return &missing
+}
+
+// isMissing tells a missing object from credentials that cannot read, or have expired.
+func (u unlisted) isMissing(ctx context.Context, key string) bool {
+	listed := false
+	err := u.List(ctx, key, "", func(first objectstore.ObjectInfo) error {
+		listed = first.Key == key
+		return fs.SkipAll
+	})
+	if err == nil || errors.Is(err, objectstore.ErrUnavailable) {
+		return err == nil && !listed
+	}
+	_, err = u.Bucket.Stat(ctx, readableKey)
+	if err != nil && u.Put(ctx, readableKey, strings.NewReader("{}"), 2, objectstore.PutOptions{}) == nil {
+		_, err = u.Bucket.Stat(ctx, readableKey)
+	}
+	if err != nil {
+		return false
+	}
+	_, err = u.Bucket.Stat(ctx, key) // the credentials may have been renewed since the first request
+	return errors.Is(err, objectstore.ErrDenied)
+}
