@@ -22,6 +22,7 @@ type Table struct {
 	Waiting       bool  // at hidden records
 	Reason        string
 	Lacks         int64 // dead letters, and offsets that were deleted before they were exported
+	Misfits       int64 // values and changes that its columns lack; 0 if the user has accepted them
 }
 
 func (t Table) failing() bool { return t.Failures >= tableFailures }
@@ -31,7 +32,9 @@ func (t Table) behind() bool {
 }
 
 // Troubled reports whether the table causes a finding.
-func (t Table) Troubled() bool { return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 }
+func (t Table) Troubled() bool {
+	return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 || t.Misfits > 0
+}
 
 // tablesWith returns the tables that have a problem, and the start of a sentence about them.
 func (j *judge) tablesWith(has func(Table) bool) (s *subject, the string) {
@@ -58,6 +61,10 @@ func (j *judge) tables() {
 	s, the = j.tablesWith(Table.behind)
 	j.find("tables_behind", view.Warning, s, the+" {is|are up to} "+span(s.longest)+" behind.",
 		"Retention does not wait for a table: raise `retention.ms` until it has caught up. "+describe(s)+" shows its state.")
+	s, the = j.tablesWith(func(t Table) bool { return t.Misfits > 0 })
+	j.find("tables_misfits", view.Warning, s,
+		the+" {lacks|lack} values or changes in {its|their} columns, so queries can give wrong results.",
+		describe(s)+" shows the fields and what to do. The topic setting `firn.export.max.misfits` accepts a number of them.")
 	s, the = j.tablesWith(func(t Table) bool { return t.Lacks > 0 })
 	j.find("tables_incomplete", view.Notice, s,
 		the+" {lacks|lack} up to "+counted(int(s.amount), "record")+" that could not be converted, or were deleted first.",

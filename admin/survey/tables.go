@@ -17,6 +17,9 @@ func (w *Watch) tables() (troubled []health.Table) {
 			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],
 			Lacks: s.DeadLetters + s.Missed,
 		}
+		if len(s.Misfits.Advice) > 0 {
+			table.Misfits = s.Misfits.Count
+		}
 		if first, err := w.Replicas.Partition(kafka.TopicPartition{Topic: s.Topic}); err == nil {
 			if cfg := first.Config(); cfg.CleanupDelete && !cfg.Hold {
 				table.RetentionMs = cfg.RetentionMs

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/settings"
@@ -17,14 +18,14 @@ func (a *API) table(r *http.Request, c *call.Caller) (*view.TopicTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	if table := a.tableOf(r.Context(), topic); table != nil {
+	if table := a.tableOf(r.Context(), c, topic); table != nil {
 		return table, nil
 	}
 	return nil, call.Refuse(http.StatusNotFound, "topic %q has no table: set %s", topic.Name, settings.ExportTable)
 }
 
 // tableOf returns nil for a topic without a table.
-func (a *API) tableOf(ctx context.Context, topic *image.Topic) *view.TopicTable {
+func (a *API) tableOf(ctx context.Context, c *call.Caller, topic *image.Topic) *view.TopicTable {
 	img := a.Cluster.Image()
 	s, has := tables.Describe(ctx, a.Cluster.Brokers, img, topic)
 	if !has {
@@ -33,6 +34,10 @@ func (a *API) tableOf(ctx context.Context, topic *image.Topic) *view.TopicTable 
 	shown := &view.TopicTable{
 		Table: s.Table, Location: s.Location, Broker: int32(tables.Exporter(img, topic.ID)), State: s.State,
 		Reason: s.Reason, LagMs: s.Lag.Milliseconds(), Rows: s.Rows, DeadLetters: s.DeadLetters, Missed: s.Missed,
+		Misfits: s.Misfits.Count,
+	}
+	if len(s.Misfits.Advice) > 0 && c.May(access.Read, acl.Topic(topic.Name)) { // it names the fields of records
+		shown.Advice = s.Misfits.Advice
 	}
 	if s.State == tables.Unknown {
 		shown.LagMs = -1

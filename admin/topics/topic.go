@@ -45,7 +45,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 	}
 	shown := view.Topic{
 		Summary: f.summary, TopicID: f.topic.ID.String(), Oldest: -1, Newest: -1, Silent: f.silent,
-		Actions: actions(c, &f.summary, f.deletable), Table: a.tableOf(r.Context(), f.topic),
+		Actions: actions(c, &f.summary, f.deletable), Table: a.tableOf(r.Context(), c, f.topic),
 	}
 	if source, found := a.Cluster.Image().Attachment(f.topic.Source); found {
 		shown.Source = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.SourceName(f.topic.Name)}

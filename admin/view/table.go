@@ -6,15 +6,19 @@ type TopicTable struct {
 	Table    string `json:"table"`    // NAMESPACE.TABLE
 	Location string `json:"location"` // empty until the first export has ended
 	Broker   int32  `json:"broker"`   // that exports it: the leader of partition 0; -1 if there is none
-	// `starting` until the first export has ended, `current`, `waiting` at hidden records, `failing`, or `unknown` if
-	// the broker did not respond.
+	// `starting` until the first export has ended, `current`, `incomplete` with more misfits than
+	// `firn.export.max.misfits`, `waiting` at hidden records, `failing`, or `unknown` if the broker did not respond.
 	State  string `json:"state"`
-	Reason string `json:"reason,omitempty"` // why it is waiting, failing or unknown
+	Reason string `json:"reason,omitempty"` // why it is incomplete, waiting, failing or unknown
 	// The time since the table last had all committed records, at most since the broker took it over; -1 if unknown.
 	LagMs       int64 `json:"lag_ms"`
 	Rows        int64 `json:"rows"`         // written
 	DeadLetters int64 `json:"dead_letters"` // records that could not be converted to rows
 	Missed      int64 `json:"missed"`       // offsets that were deleted before they were exported
+	// Values and changes that the columns lack. The table itself keeps this count, until a repair.
+	Misfits int64 `json:"misfits"`
+	// Which fields have misfits, and what to do. It requires Read on the topic.
+	Advice []string `json:"advice,omitempty"`
 }
 
 // TableGap is a range of records that a topic's table lacks, because they were hidden when it was created.

@@ -85,6 +85,8 @@ func (m *Manager) report(_ context.Context, report Report) (none struct{}, err e
 	switch logger := m.options.Logger.With("topic", table.Topic, "table", table.Table); after.State {
 	case Failing:
 		logger.Warn("failed to export to a table", "err", report.Err)
+	case Incomplete:
+		logger.Warn("table is incomplete", "reason", after.Reason, "advice", after.Misfits.Advice)
 	case Waiting:
 		logger.Warn("table is waiting", "reason", after.Reason)
 	default:

@@ -4,8 +4,8 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Collector has the metrics of the tables that a broker exports.
 type Collector struct {
-	manager                                     *Manager
-	lag, rows, dead, missed, failures, restarts *prometheus.Desc
+	manager                                              *Manager
+	lag, rows, dead, missed, misfits, failures, restarts *prometheus.Desc
 }
 
 // NewCollector returns the collector of a Manager.
@@ -19,6 +19,7 @@ func NewCollector(manager *Manager) *Collector {
 		rows:     byTopic("firn_export_rows_total", "Rows written to the topic's table."),
 		dead:     byTopic("firn_export_dead_letters_total", "Records that could not be converted to rows."),
 		missed:   byTopic("firn_export_missed_offsets_total", "Offsets that were deleted before they were exported."),
+		misfits:  byTopic("firn_export_misfits", "Values and changes that the columns of the topic's table lack."),
 		failures: byTopic("firn_export_failures_total", "Failed exports to the topic's table."),
 		restarts: prometheus.NewDesc("firn_export_process_failures_total",
 			"Times that the export process has died or could not be started.", nil, nil),
@@ -27,7 +28,7 @@ func NewCollector(manager *Manager) *Collector {
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{c.lag, c.rows, c.dead, c.missed, c.failures, c.restarts} {
+	for _, desc := range []*prometheus.Desc{c.lag, c.rows, c.dead, c.missed, c.misfits, c.failures, c.restarts} {
 		descs <- desc
 	}
 }
@@ -39,6 +40,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	for _, s := range c.manager.Statuses() {
 		metrics <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, s.Lag.Seconds(), s.Topic)
+		metrics <- prometheus.MustNewConstMetric(c.misfits, prometheus.GaugeValue, float64(s.Misfits.Count), s.Topic)
 		count(c.rows, s.Rows, s.Topic)
 		count(c.dead, s.DeadLetters, s.Topic)
 		count(c.missed, s.Missed, s.Topic)

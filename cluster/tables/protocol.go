@@ -82,6 +82,14 @@ type Report struct {
 	Err      string
 	Location string
 	Start    map[int32]int64 // see Status
+	Misfits  *Misfits        // nil if the run did not get far enough to know
+}
+
+// Misfits are the values and changes that a table's columns lack, from all runs.
+type Misfits struct {
+	Count int64
+	// Advice says which they are and what to do. It is empty if there are no more than the user has accepted.
+	Advice []string
 }
 
 // Note is something that the operator should know about a job.

@@ -14,11 +14,12 @@ import (
 
 // The states of a table.
 const (
-	Starting = "starting"
-	Current  = "current"
-	Waiting  = "waiting"
-	Failing  = "failing"
-	Unknown  = "unknown"
+	Starting   = "starting"
+	Current    = "current"
+	Incomplete = "incomplete"
+	Waiting    = "waiting"
+	Failing    = "failing"
+	Unknown    = "unknown"
 )
 
 // maxReason bounds a text that a catalog may have supplied.
@@ -38,7 +39,8 @@ type Status struct {
 	// Streak is the number of failures since the last run without one.
 	Streak int
 	// Start has the offsets above 0 at which the table started in its partitions. It is nil if they are not known.
-	Start map[int32]int64
+	Start   map[int32]int64
+	Misfits Misfits
 }
 
 // task is a table of this broker.
@@ -61,6 +63,9 @@ func (t *task) apply(r Report, now time.Time) {
 	if s.Location = cmp.Or(r.Location, s.Location); r.Start != nil {
 		s.Start = r.Start
 	}
+	if r.Misfits != nil {
+		s.Misfits = *r.Misfits
+	}
 	if r.Complete {
 		t.asOf = now.Add(-r.Age)
 	}
@@ -69,6 +74,9 @@ func (t *task) apply(r Report, now time.Time) {
 		t.fail(r.Err)
 	case r.Waiting != "":
 		s.State, s.Reason, s.Streak = Waiting, r.Waiting, 0
+	case len(s.Misfits.Advice) > 0:
+		s.State, s.Streak = Incomplete, 0
+		s.Reason = "the table's columns lack some of the topic's values or changes, so queries can give wrong results"
 	default:
 		s.State, s.Reason, s.Streak = Current, "", 0
 	}

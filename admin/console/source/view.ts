@@ -917,6 +917,8 @@ export type TopicTable = {
   rows: number;
   dead_letters: number;
   missed: number;
+  misfits: number;
+  advice?: string[];
 };
 
 export type TableGap = {

@@ -24,7 +24,8 @@ func Command() *cobra.Command {
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
 			"A record that cannot be converted to a row " +
 			"goes to " + export.DeadFolder + " with the reason. The exit status is 3 if that\n" +
-			"happened, or if records were deleted before they were exported.\n\n" +
+			"happened, if records were deleted before they were exported, or if values of a declared schema are not in\n" +
+			"their columns.\n\n" +
 			"With --schema infer, a value that does not fit its column is null there and is kept in the column other.\n" +
 			"The command reports such values by field. --types sets the type of a column in advance.\n\n" +
 			"With --schema registry, columns have the types of the records' schemas and follow new versions. A run fails\n" +

@@ -1,11 +1,9 @@
 package export
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +25,8 @@ type result struct {
 
 	// Table is set for an Iceberg table.
 	Table *printedTable `json:"table,omitempty"`
+	// TableMisfits are the misfits of all runs into an Iceberg table that have not been repaired.
+	TableMisfits []columns.Misfit `json:"table_misfits,omitempty"`
 	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
 	Diverged []export.Range `json:"diverged,omitempty"`
 	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
@@ -34,6 +34,7 @@ type result struct {
 	// Waiting are deleted records that an undo can still bring back. The table does not continue past them until then.
 	Waiting []export.Range `json:"waiting,omitempty"`
 
+	split  bool          // it is not committed yet
 	brief  bool          // without the queries
 	layout export.Layout // of the plan
 }
@@ -44,6 +45,7 @@ func (s *session) newResult(topic string) *result {
 	if s.Table != nil && s.Table.Loaded() != nil {
 		table := s.Table.Loaded()
 		r.Table = &printedTable{table.Location, table.MetadataLocation, s.destination, s.catalog}
+		r.TableMisfits = export.MisfitsOf(table)
 	}
 	return r
 }
@@ -113,73 +115,46 @@ func (r *result) problems() error {
 		found = append(found, fmt.Errorf("%s could no longer be read, first %s: export more often, or increase the topic's "+
 			"retention", cli.Counted(int(offsets), "offset"), r.Gaps[0]))
 	}
+	if err := r.misfitProblem(); err != nil {
+		found = append(found, err)
+	}
 	if found == nil {
 		return nil
 	}
 	return cli.Partial(errors.Join(found...))
 }
 
-// notedMisfits keeps the notes on one screen. The JSON result has all fields.
-const notedMisfits = 20
-
-// noteMisfits reports the values that queries on the columns do not find, the most frequent first.
-func (s *session) noteMisfits(done *result) {
-	misfits := slices.SortedStableFunc(slices.Values(done.Misfits), func(a, b columns.Misfit) int {
-		return cmp.Compare(b.Values, a.Values)
-	})
-	var named []columns.Misfit
-	for _, m := range misfits[:min(len(misfits), notedMisfits)] {
-		values := cli.Counted(int(m.Values), "value")
-		switch {
-		case m.Type != "":
-			s.note("field %q: %s did not fit its column of type %s, which is null there", m.Field, values, m.Type)
-		case m.Field == columns.OtherFields:
-			s.note("further fields: %s had no column", values)
-			continue
-		default:
-			s.note("field %q: %s had no column", m.Field, values)
-		}
-		named = append(named, m)
+// allMisfits returns those of the whole table. Plain files and uncommitted splits have only those of the run.
+func (r *result) allMisfits() []columns.Misfit {
+	if r.Table == nil || r.split {
+		return r.Misfits
 	}
-	if len(misfits) > notedMisfits {
-		s.note("and %s; -f json lists all", cli.Counted(len(misfits)-notedMisfits, "more field"))
-	}
-	if len(named) > 0 && done.layout.Schema != export.SchemaInfer {
-		s.note("these values are only in the column other. If a field's type has changed, export to a new destination")
-	} else if len(named) > 0 {
-		s.note("these values are only in the column other. To have them in columns, export to a new directory with "+
-			"--schema infer --types %s", suggestTypes(done.layout.Types, named))
-	}
+	return r.TableMisfits
 }
 
-// suggestTypes returns the argument of --types for a new table, quoted for a shell: the declared types, changed so that
-// the misfits fit.
-func suggestTypes(declared map[string]columns.Type, misfits []columns.Misfit) string {
-	types := map[string]columns.Type{}
-	maps.Copy(types, declared)
-	for _, m := range misfits {
-		types[m.Field] = m.Fits
+// misfitProblem is nil if only inferred columns lack values: no schema has promised their types.
+func (r *result) misfitProblem() error {
+	all := r.allMisfits()
+	if r.layout.Schema == "" || r.layout.Tolerates(all) || r.layout.Schema == export.SchemaInfer &&
+		!slices.ContainsFunc(all, func(m columns.Misfit) bool { return m.Kind != "" }) {
+		return nil
 	}
-	for _, m := range misfits {
-		if m.Type == columns.Struct || m.Type == columns.List { // it becomes JSON text, which has no columns within
-			maps.DeleteFunc(types, func(field string, _ columns.Type) bool {
-				return strings.HasPrefix(field, m.Field+".") || strings.HasPrefix(field, m.Field+"[]")
-			})
-		}
+	return fmt.Errorf("the table's columns lack %d of the topic's values or changes, so queries can give wrong "+
+		"results; --max-misfits %[1]d accepts that", export.CountMisfits(all))
+}
+
+// noteMisfits reports what queries on the columns do not find.
+func (s *session) noteMisfits(done *result) {
+	// A negative count only corrects the table's.
+	done.Misfits = slices.DeleteFunc(done.Misfits, func(m columns.Misfit) bool { return m.Values <= 0 })
+	all := done.allMisfits()
+	if len(done.Misfits) == 0 && (s.misfitsNoted || done.layout.Schema == "" || done.layout.Tolerates(all)) {
+		return
 	}
-	var items []string
-	for _, field := range slices.Sorted(maps.Keys(types)) {
-		item := field + "=" + string(types[field])
-		if strings.ContainsAny(item, `,"`) { // the flag's list is read as CSV
-			item = `"` + strings.ReplaceAll(item, `"`, `""`) + `"`
-		}
-		items = append(items, item)
+	s.misfitsNoted = true
+	for _, line := range done.layout.Explain(all, done.Table != nil) {
+		s.note("%s", cli.Printable(line))
 	}
-	list := cli.Printable(strings.Join(items, ","))
-	if strings.ContainsAny(list, "\"$`\\!") {
-		return "'" + strings.ReplaceAll(list, "'", `'\''`) + "'"
-	}
-	return `"` + list + `"`
 }
 
 // printedPlan is what a scheduler needs to know of a plan.

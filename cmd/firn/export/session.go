@@ -41,6 +41,8 @@ type session struct {
 	pin        *view.Pin      // of the open plan; nil if it has none
 	continued  bool           // a plan was made, so the note about -o would be a repetition
 
+	misfitsNoted bool // so --every repeats them only if there are new ones
+
 	telling sync.Mutex // guards stderr
 }
 

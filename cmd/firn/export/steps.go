@@ -61,7 +61,7 @@ func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, e
 		return nil, s.explain(err)
 	}
 	done.Add(totals)
-	done.layout = plan.Layout
+	done.layout, done.split = plan.Layout, true
 	s.noteMisfits(done)
 	done.countReads(&s.source)
 	return done, nil
@@ -73,7 +73,8 @@ func commitCommand() *cobra.Command {
 		Short: "Commit a plan once all its splits are written",
 		Long: "Check that all files of a plan exist, record the commit in the destination, and release the pinned " +
 			"objects.\n" +
-			"The exit status is 3 if the plan has dead letters or gaps.\n\n" + planHelp,
+			"The exit status is 3 if the plan has dead letters or gaps, or if values of a declared schema are not in their " +
+			"columns.\n\n" + planHelp,
 		Example: "  firn export commit plan.json",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}

@@ -55,4 +55,10 @@ func writeTable(w io.Writer, t *view.TopicTable) {
 	if t.Reason != "" {
 		fmt.Fprintf(w, "  reason: %s\n", cli.Printable(t.Reason))
 	}
+	if t.Misfits > 0 {
+		fmt.Fprintf(w, "  values or changes that are not in its columns: %d\n", t.Misfits)
+	}
+	for _, line := range t.Advice {
+		fmt.Fprintf(w, "    %s\n", cli.Printable(line))
+	}
 }

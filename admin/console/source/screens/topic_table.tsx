@@ -3,7 +3,13 @@ import { Facts, Note } from "../parts/screen";
 import { Badge, Prose, type Tone } from "../parts/text";
 import type * as view from "../view";
 
-const tones: Record<string, Tone> = { current: "good", waiting: "warning", unknown: "warning", failing: "bad" };
+const tones: Record<string, Tone> = {
+  current: "good",
+  incomplete: "warning",
+  waiting: "warning",
+  unknown: "warning",
+  failing: "bad",
+};
 
 /** IcebergTable shows the state of the table that the cluster maintains for a topic. */
 export function IcebergTable({ table }: { table: view.TopicTable }) {
@@ -19,12 +25,20 @@ export function IcebergTable({ table }: { table: view.TopicTable }) {
             "Table lag": table.lag_ms < 0 ? unknown : duration(table.lag_ms),
             "Dead letters": table.dead_letters > 0 ? count(table.dead_letters) : undefined,
             "Missed offsets": table.missed > 0 ? count(table.missed) : undefined,
+            "Missing values": table.misfits > 0 ? count(table.misfits) : undefined,
           }}
         />
       </div>
       {table.reason && (
         <Note tone={tone}>
           <Prose text={table.reason} />
+          {table.advice && (
+            <ul>
+              {table.advice.map((line) => (
+                <li key={line}>{line}</li>
+              ))}
+            </ul>
+          )}
         </Note>
       )}
     </>

@@ -32,6 +32,10 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	}
 	if t.destination != nil && t.destination.Loaded() != nil && !errors.Is(failure, errForeign) {
 		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
+		report.Misfits = &tables.Misfits{Count: export.CountMisfits(export.MisfitsOf(t.destination.Loaded()))}
+		for _, line := range export.Advise(t.destination.Loaded()) {
+			report.Misfits.Advice = append(report.Misfits.Advice, inSettings(line))
+		}
 	}
 	for _, gap := range result.Gaps {
 		t.note(ctx, true, "%s were deleted before they were exported", gap)
@@ -42,11 +46,6 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	for _, r := range result.Unverified {
 		t.note(ctx, true, "the table may lack records in %s, if a restore or an election has replaced them "+
 			"since their export; a new table gets all records", r)
-	}
-	if len(result.Misfits) > 0 && !t.misfits {
-		t.misfits = true
-		t.note(ctx, true, "values of fields such as %q do not fit their columns, and are kept in the column other",
-			result.Misfits[0].Field)
 	}
 	return report
 }

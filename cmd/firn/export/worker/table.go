@@ -30,7 +30,6 @@ type table struct {
 	to          string
 	handle      *catalog.Handle // nil until it is open
 	destination *export.Table
-	misfits     bool // were noted
 	erasing     erasing
 }
 

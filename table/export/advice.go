@@ -1,0 +1,141 @@
+package export
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// explainedMisfits keeps an explanation on one screen.
+const explainedMisfits = 20
+
+// CountMisfits returns the number of values and changes in a list.
+func CountMisfits(misfits []columns.Misfit) (count int64) {
+	for _, m := range misfits {
+		count += max(m.Values, 0)
+	}
+	return count
+}
+
+// Tolerates reports whether the user has accepted so many misfits.
+func (l Layout) Tolerates(misfits []columns.Misfit) bool {
+	most, _ := strconv.ParseInt(l.MaxMisfits, 10, 64) // empty means 0
+	return most < 0 || CountMisfits(misfits) <= most
+}
+
+// Explain returns a line for each misfit, the most frequent first, followed by what to do about them.
+func (l Layout) Explain(misfits []columns.Misfit, isTable bool) (lines []string) {
+	misfits = slices.DeleteFunc(slices.Clone(misfits), func(m columns.Misfit) bool { return m.Values <= 0 })
+	slices.SortStableFunc(misfits, func(a, b columns.Misfit) int { return cmp.Compare(b.Values, a.Values) })
+	shown := misfits[:min(len(misfits), explainedMisfits)]
+	var advice []string
+	for _, m := range shown {
+		lines = append(lines, describeMisfit(m))
+		if text := cmp.Or(m.Advice, l.defaultAdvice(m.Kind, shown, isTable)); !slices.Contains(advice, text) {
+			advice = append(advice, text)
+		}
+	}
+	if len(misfits) > len(shown) {
+		lines = append(lines, "and "+counted(int64(len(misfits)-len(shown)), "more field"))
+	}
+	return append(lines, advice...)
+}
+
+// Advise explains a table's misfits, unless its options accept them.
+func Advise(table *iceberg.Table) []string {
+	var layout Layout
+	_ = json.Unmarshal([]byte(table.Properties[keyLayout]), &layout) // a run reports a corrupt one
+	misfits := MisfitsOf(table)
+	if layout.Tolerates(misfits) {
+		return nil
+	}
+	return append(layout.Explain(misfits, true), fmt.Sprintf("or accept them with --max-misfits %d", CountMisfits(misfits)))
+}
+
+func describeMisfit(m columns.Misfit) string {
+	field, values := fmt.Sprintf("field %.200q: ", m.Field), counted(m.Values, "value")
+	if m.Field == columns.OtherFields {
+		field = "further fields: "
+	} else if m.Field == "" && m.Kind != "" {
+		field = ""
+	}
+	switch {
+	case m.Kind == columns.Placeholder:
+		return field + counted(m.Values, "row") + " got Debezium's placeholder instead of an unchanged value"
+	case m.Kind == columns.Unapplied:
+		return field + counted(m.Values, "change") + " could not be applied"
+	case m.Type != "":
+		return fmt.Sprintf("%s%s did not fit its column of type %s, which is null there", field, values, m.Type)
+	}
+	return field + values + " had no column"
+}
+
+func (l Layout) defaultAdvice(kind columns.MisfitKind, all []columns.Misfit, isTable bool) string {
+	switch kind {
+	case columns.Placeholder:
+		return "to replace placeholders, have Debezium take a new snapshot. REPLICA IDENTITY FULL on the source table " +
+			"prevents them"
+	case columns.Unapplied:
+		return "the table may differ from its source: write a new snapshot of the source to a new topic and table"
+	}
+	advice := "these values are only in the column other. To have them in columns, "
+	switch {
+	case !isTable:
+		advice += "export to a new directory"
+	case l.TypeChanges == "" || l.TypeChanges == "other":
+		advice += "repair the table with --type-changes rewrite, or export to a new one"
+	default:
+		advice += "export to a new table"
+	}
+	named := slices.DeleteFunc(slices.Clone(all), func(m columns.Misfit) bool {
+		return m.Kind != "" || m.Field == columns.OtherFields
+	})
+	if l.Schema == SchemaInfer && len(named) > 0 {
+		advice += " with --schema infer --types " + suggestTypes(l.Types, named)
+	}
+	return advice
+}
+
+func counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// suggestTypes returns the argument of --types for a new table, quoted for a shell: the declared types, changed so that
+// the misfits fit.
+func suggestTypes(declared map[string]columns.Type, misfits []columns.Misfit) string {
+	types := map[string]columns.Type{}
+	maps.Copy(types, declared)
+	for _, m := range misfits {
+		types[m.Field] = m.Fits
+	}
+	for _, m := range misfits {
+		if m.Type == columns.Struct || m.Type == columns.List { // it becomes JSON text, which has no columns within
+			maps.DeleteFunc(types, func(field string, _ columns.Type) bool {
+				return strings.HasPrefix(field, m.Field+".") || strings.HasPrefix(field, m.Field+"[]")
+			})
+		}
+	}
+	var items []string
+	for _, field := range slices.Sorted(maps.Keys(types)) {
+		item := field + "=" + string(types[field])
+		if strings.ContainsAny(item, `,"`) { // the flag's list is read as CSV
+			item = `"` + strings.ReplaceAll(item, `"`, `""`) + `"`
+		}
+		items = append(items, item)
+	}
+	list := strings.Join(items, ",")
+	if strings.ContainsAny(list, "\"$`\\!") {
+		return "'" + strings.ReplaceAll(list, "'", `'\''`) + "'"
+	}
+	return `"` + list + `"`
+}
