@@ -75,7 +75,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener = f.advertisedRegistry
-	options.ExportsTables = deps.Exporter != nil
+	options.ExportsTables, options.WritesTable = deps.Exporter != nil, p.writesTable
 	handlers := api.New(options)
 	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
 	f.linkCheck = newLinkChecker(b, p, f.links, deps)

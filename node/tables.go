@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -46,6 +47,12 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 	b.Registerer.MustRegister(tables.NewCollector(manager))
 	p.reports.watch.Tables = manager.Statuses
 	return manager
+}
+
+// writesTable implements api.Options.WritesTable.
+func (p *partitions) writesTable(ctx context.Context, img *image.Image, topic *image.Topic) bool {
+	status, _ := tables.Describe(ctx, p.questions, img, topic)
+	return status.Location != "" && status.State != tables.Failing
 }
 
 // mayExport returns why the node must not write to tables now, or nil.

@@ -106,6 +106,8 @@ type Options struct {
 	) map[kafka.TopicPartition]bool
 	// ExportsTables allows firn.export.table. An embedded node cannot start the process for it.
 	ExportsTables bool
+	// WritesTable reports whether a topic's last export to its table has succeeded. ExportsTables requires it.
+	WritesTable func(ctx context.Context, img *image.Image, topic *image.Topic) bool
 }
 
 // Handlers serve the APIs of one broker.

@@ -154,6 +154,9 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 	if err := h.checkTable(c, img, topic.Name, nil, topic.Configs); err != nil {
 		return topic, err
 	}
+	if err := checkTableFree(c, img, topic.Configs, func(string) bool { return true }); err != nil {
+		return topic, err
+	}
 	h.tierNewTopic(img, topic.Configs)
 	if err := h.placeTopic(img, asked, &topic); err != nil {
 		return topic, err

@@ -71,7 +71,7 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 		err = unsupportedResource(change.Resource)
 	}
 	if err == nil {
-		err = h.checkProtection(c, change)
+		err = h.checkProtection(ctx, c, change)
 	}
 	if err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err

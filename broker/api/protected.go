@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -19,7 +20,7 @@ func staysIfOmitted(name string) bool {
 }
 
 // checkProtection checks a change of the settings that protect records. Weakening them requires Alter on the cluster.
-func (h *Handlers) checkProtection(c caller, change command.AlterConfigs) error {
+func (h *Handlers) checkProtection(ctx context.Context, c caller, change command.AlterConfigs) error {
 	img := h.options.Metadata.Image()
 	var weakens string
 	switch change.Resource {
@@ -39,7 +40,7 @@ func (h *Handlers) checkProtection(c caller, change command.AlterConfigs) error 
 			return fmt.Errorf("%s is an internal topic, which has to be compacted and cannot be put under a legal hold: %w",
 				topic.Name, kafka.InvalidConfig)
 		}
-		if err := h.checkTable(c, img, topic.Name, topic.Configs, after); err != nil {
+		if err := h.checkTableChange(ctx, c, img, topic, after); err != nil {
 			return err
 		}
 		weakens = h.weakensTopic(img, topic, after)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -11,8 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// checkTable checks a change of the table that the cluster maintains for a topic. If two topics get the same table at
-// the same time, the first export takes it and the other fails.
+// checkTable checks a change of the table that the cluster maintains for a topic.
 func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, after map[string]string) error {
 	had, export := settings.ExportOf(before), settings.ExportOf(after)
 	if export.Table == "" || export == had {
@@ -31,12 +31,33 @@ func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, 
 		return fmt.Errorf("%s is not available on a node that is embedded in another program: use `firn serve`, or run "+
 			"`firn export --iceberg --every 1m`: %w", settings.ExportTable, kafka.InvalidConfig)
 	}
-	err := export.Check(h.options.Layers(img).Lookup, max(len(img.Brokers), len(img.Voters)))
-	if err != nil || export.Table == had.Table {
+	return export.Check(h.options.Layers(img).Lookup, max(len(img.Brokers), len(img.Voters)))
+}
+
+// checkTableChange is checkTable and checkTableFree for an existing topic. That topic may own the table, so another one
+// is in its way only if it really exports to it: anybody can name a table while it is stopped.
+func (h *Handlers) checkTableChange(ctx context.Context, c caller, img *image.Image, topic *image.Topic,
+	after map[string]string,
+) error {
+	err := h.checkTable(c, img, topic.Name, topic.Configs, after)
+	if err != nil || settings.ExportOf(after).Table == settings.ExportOf(topic.Configs).Table {
 		return err
 	}
+	return checkTableFree(c, img, after, func(name string) bool {
+		other, _ := img.Topic(name)
+		return h.options.WritesTable(ctx, img, other)
+	})
+}
+
+// checkTableFree rejects a table that another topic names and holds. If two topics get the same table all the same, the
+// first export takes it and the other fails.
+func checkTableFree(c caller, img *image.Image, configs map[string]string, holds func(topic string) bool) error {
+	export := settings.ExportOf(configs)
+	if export.Table == "" {
+		return nil
+	}
 	for other := range img.Headings() {
-		if settings.ExportOf(other.Configs).Table != export.Table {
+		if settings.ExportOf(other.Configs).Table != export.Table || !holds(other.Name) {
 			continue
 		}
 		owner := "another topic"
