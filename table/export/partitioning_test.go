@@ -116,3 +116,12 @@ func TestErasureRemovesAKeyThatIsAPartitionValue(t *testing.T) {
 		w.checkErased()
 	}
 }
+
+func TestTooManyPartitionsFailBeforeAFileIsStored(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.request.Layout.PartitionBy, w.request.SplitBytes = "offset", 1<<30
+	w.add(0, slices.Repeat([]string{"v"}, maxRangePartitions+1)...)
+	_, err := w.try(w.bucket)
+	refused(t, err, "bucket(N,FIELD)")
+	same(t, len(w.keys("data/")), 0)
+}
