@@ -1,5 +1,6 @@
 """DuckDB and PyIceberg read tables that their owner has created, with required columns, UUIDs and partitions."""
 
+import json
 import uuid
 
 import duckdb
@@ -72,5 +73,23 @@ def upserts():
     has_rows(output, ["n", "region"], sorted(state.items()))
 
 
+def merges():
+    field, long = types.NestedField, types.LongType()
+    schema = Schema(field(1, "shop", types.UUIDType()), field(2, "id", types.UUIDType()), field(3, "s", types.StructType(
+        field(4, "x", long, required=True), field(5, "m", types.MapType(6, types.StringType(), 7, long, True))), required=True))
+    table = server.catalog.create_table("lake.nested", schema, partition_spec=PartitionSpec(
+        PartitionField(1, 1000, parse_transform("identity"), "shop")))
+    values = [{"n": n, "shop": order(n // 8)["Id"], "id": order(n - 7)["Id"] if n % 2 else None,
+               "s": {"x": n, "m": [None, {}, {"a": 1, "b": 2}][n % 3]}} for n in range(11)]
+    output = sh(f"firn topic create nested -p 8; firn produce nested -f json; firn export nested --catalog {server.url} "
+                "--table lake.nested --schema infer", lines=[{"partition": v["n"] % 8, "value": json.dumps(v)} for v in values])
+    assert sorted(task.file.record_count for task in table.refresh().scan().plan_files()) == [1, 1, 1, 8]
+    for reader, rows in as_printed(output).items():
+        equal(reader, [{"n": r["n"], "shop": str(r["shop"]), "id": r["id"] and str(r["id"]), "s": r["s"]}
+                       for r in rows.sort_by("n").to_pylist(maps_as_pydicts="strict")], values)
+    assert duckdb.sql(f"select count(*) from lake.lake.nested where shop = '{order(1)['Id']}'").fetchall() == [(3,)]
+
+
 appends()
+merges()
 upserts()
