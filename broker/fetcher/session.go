@@ -19,6 +19,7 @@ import (
 type session struct {
 	id, epoch  int32 // of the next request; epoch 0 asks for a new session
 	partitions map[kafka.TopicIDPartition]*followed
+	responses  uint64      // counts those without a session
 	wanted     int         // how many are to be fetched
 	changed    []*followed // what the leader has to hear of, or once had to
 	served     []*followed // scratch of the worker
@@ -28,10 +29,11 @@ type session struct {
 type followed struct {
 	partition  Partition
 	next, sent replica.NextFetch
-	wanted     bool // it is to be fetched
-	listed     bool // the leader's session has it, as it was sent
-	changed    bool // it stands in the session's list
-	left       bool // somebody else fetches it
+	wanted     bool   // it is to be fetched
+	listed     bool   // the leader's session has it, as it was sent
+	changed    bool   // it stands in the session's list
+	left       bool   // somebody else fetches it
+	advanced   uint64 // the response after which its fetch offset last changed
 
 	rested time.Duration // how long its last rest was; 0 after an answer without an error
 	failed bool          // it rests because of a failure
@@ -62,6 +64,9 @@ func (s *session) want(f *followed, next replica.NextFetch) {
 	if !f.wanted {
 		f.wanted = true
 		s.wanted++
+	}
+	if next.Offset != f.next.Offset {
+		f.advanced = s.responses
 	}
 	f.next = next
 	if !f.listed || f.sent != next {
@@ -115,6 +120,7 @@ func (s *session) reset() {
 func (s *session) answered(id int32) {
 	s.id = id
 	if id == 0 {
+		s.responses++
 		s.reset()
 		return
 	}
@@ -128,7 +134,11 @@ func (s *session) answered(id int32) {
 func (s *session) fill(request *kmsg.FetchRequest, maxPartitionBytes int32) {
 	request.SessionID, request.SessionEpoch = s.id, s.epoch
 	if s.epoch == 0 {
-		slices.SortFunc(s.changed, inOrder) // partitions of one topic beside each other
+		// Only the first partition with records may exceed the size limits. A leader without a free session does not
+		// rotate the partitions, so those that have waited longest come first.
+		slices.SortFunc(s.changed, func(a, b *followed) int {
+			return cmp.Or(cmp.Compare(a.advanced, b.advanced), inOrder(a, b))
+		})
 	}
 	for _, f := range s.changed {
 		f.changed = false
