@@ -64,7 +64,7 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 				state, err := changes.apply(tp, func(state sharestate.State) (sharestate.State, error) {
 					log, err := sharestate.LogOf(&p.UnknownTags)
 					if err == nil && log.Attached {
-						state, err = inheritStart(state, tp, sourceStarts)
+						state, err = inheritStart(t.reattach(state, tp, kafka.LeaderEpoch(p.LeaderEpoch), log), tp, sourceStarts)
 					}
 					if err != nil {
 						return state, err
@@ -86,6 +86,17 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 		t.claimStarts(lookup)
 		return response, changes.store(t)
 	})
+}
+
+// reattach keeps a state from fencing the current leader of an attached partition. The state has outlived a detach if
+// its coordinator was down then. If both brokers merely have old metadata, the newer leader opens the state again.
+func (t turn) reattach(state sharestate.State, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, log sharestate.Log,
+) sharestate.State {
+	if sources := t.coordinator.options.Sources; sources != nil && epoch < state.LeaderEpoch &&
+		epoch == sources.LeaderEpoch(tp) {
+		return state.Reattach(epoch, log)
+	}
+	return state
 }
 
 type startOffsets = map[kafka.TopicIDPartition]int64

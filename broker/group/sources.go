@@ -17,6 +17,8 @@ type Sources interface {
 	Commits(group string) ([]Committed, error)
 	// Ahead reports whether a position in an attached partition is beyond what the bucket has.
 	Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.LeaderEpoch) bool
+	// LeaderEpoch returns the current leader epoch of a partition, or -1.
+	LeaderEpoch(tp kafka.TopicIDPartition) kafka.LeaderEpoch
 }
 
 // inherit returns the group's commits at the sources. If the group exists here, it appends those of the topics in which

@@ -12,6 +12,8 @@ type fixedSources []Committed
 func (s fixedSources) Commits(string) ([]Committed, error)                     { return s, nil }
 func (fixedSources) Ahead(kafka.TopicPartition, int64, kafka.LeaderEpoch) bool { return false }
 
+func (fixedSources) LeaderEpoch(kafka.TopicIDPartition) kafka.LeaderEpoch { return kafka.NoLeaderEpoch }
+
 func TestACommitDoesNotScanOffsetsThatAreAlreadyInherited(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		var source fixedSources

@@ -227,6 +227,36 @@ func TestAShareGroupStartsAgainAfterADetachBetweenTwoHeartbeats(t *testing.T) {
 	})
 }
 
+func TestAShareGroupContinuesIfItsCoordinatorMissedADetach(t *testing.T) {
+	run(t, func(w *world) {
+		w.orders("a")
+		r, coordinator := w.member(1), w.member(2)
+		for _, h := range []*host{r, coordinator} {
+			h.Settings = append(h.Settings, "firn.attach=", "offsets.topic.replication.factor=1")
+			h.start()
+		}
+		move := func(topic string, broker int32) {
+			moved, err := r.Admin().AlterPartitionAssignments(w.Ctx(), map[string]map[int32][]int32{topic: {0: {broker}}})
+			w.Must(err, moved.Error())
+			time.Sleep(5 * time.Second)
+		}
+		status, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Must(err)
+		for _, broker := range []int32{2, 1, 2, 1} {
+			move("orders", broker)
+		}
+		w.Equal("records", r.worker(earliest).drain(), "0:a")
+		move("__consumer_offsets", 2)
+		coordinator.Stop()
+		w.Must(r.attachments().Detach(w.Ctx(), status.Cluster))
+		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
+		w.Must(err)
+		coordinator.start()
+		w.upload("b")
+		w.Equal("records after the new attachment", r.worker().drain(), "1:b")
+	})
+}
+
 func TestAnAttachedDeadLetterTopicDoesNotBlockAShareGroup(t *testing.T) {
 	run(t, func(w *world) {
 		w.MayEndWith("dead_letters_dropped")

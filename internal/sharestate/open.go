@@ -58,6 +58,13 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 	return s, nil
 }
 
+// Reattach prepares a state for a topic that was detached and attached again, which restarts its leader epochs.
+func (s State) Reattach(leaderEpoch kafka.LeaderEpoch, log Log) State {
+	s = s.Cut(s.divergence(log))
+	s.LeaderEpoch, s.Lineage = leaderEpoch, nil
+	return s
+}
+
 // Recent returns the log with only the epochs that a state remembers.
 func (l Log) Recent() Log {
 	l.Epochs = l.Epochs[max(len(l.Epochs)-maxLineage, 0):]

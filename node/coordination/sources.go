@@ -56,3 +56,11 @@ func (s sources) Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.Leader
 	p, found := img.Partition(tp)
 	return found && topic.Attached() && (p.Tier == nil || offset > p.Tier.End || epoch > p.Epoch)
 }
+
+// LeaderEpoch implements group.Sources.
+func (s sources) LeaderEpoch(tp kafka.TopicIDPartition) kafka.LeaderEpoch {
+	if p, found := s.Image().PartitionByID(tp); found {
+		return p.Epoch
+	}
+	return kafka.NoLeaderEpoch
+}
