@@ -334,7 +334,7 @@ func (c *recovery) take(known int16) error {
 			return fmt.Errorf("recover the %s: %w", row.name, err)
 		}
 	}
-	return nil
+	return c.skipUnknownSchemaIDs()
 }
 
 // propose applies a command. Unlike StartErasure, it replaces an erasure that exists.

@@ -22,7 +22,7 @@ const maxRestored = 256
 // while a topic without its logs would get new ones that know nothing of what came before.
 func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
 	if !breakage.RegistryNoIDGap {
-		topic.Configs = settings.SkipRegistryIDs(topic.Configs)
+		r.plan.SkipSchemaIDs(topic)
 	}
 	if !topic.Tiered {
 		return r.createTopic(ctx, b, topic)
@@ -143,4 +143,17 @@ func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan
 		return err
 	}
 	return result.([]command.TopicResult)[0].Err
+}
+
+// skipUnknownSchemaIDs widens the gap that every recovery leaves in the schema ids, if a checkpoint cannot be read.
+func (c *recovery) skipUnknownSchemaIDs() error {
+	img := c.left.Image()
+	topic, found := img.SchemasTopic(kafka.UUID{})
+	if !found || !c.found.SkippedCheckpoint() || img.FeatureLevel(command.Feature) < command.Level5 {
+		return nil
+	}
+	return c.propose(command.AlterConfigs{
+		Resource: command.ResourceTopic, Name: topic.Name,
+		Ops: []command.ConfigOp{{Name: settings.RegistryLastID, Value: new(plan.PastUnknownSchemaIDs(topic.Configs))}},
+	})
 }

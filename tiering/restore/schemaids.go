@@ -1,0 +1,30 @@
+package restore
+
+import (
+	"strconv"
+
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+)
+
+// unknownSchemaIDs are skipped in addition if newer checkpoints cannot be read. Each of those may have let the registry
+// assign another settings.RegistryIDGap.
+const unknownSchemaIDs = 100 * settings.RegistryIDGap
+
+// PastUnknownSchemaIDs returns a settings.RegistryLastID for the registry's topic that allows for unreadable
+// checkpoints.
+func PastUnknownSchemaIDs(overrides map[string]string) string {
+	return strconv.FormatInt(settings.RegistryID(overrides, settings.RegistryLastID)+unknownSchemaIDs, 10)
+}
+
+// SkipSchemaIDs moves a restored topic past the schema ids that the lost cluster may have assigned.
+func (p *Plan) SkipSchemaIDs(topic *Topic) {
+	if topic.Name == settings.RegistryTopic && p.Checkpoint.FeatureLevel >= command.Level5 &&
+		(len(p.Damaged) > 0 || p.unreadableSuccessor) {
+		topic.Configs = with(topic.Configs, settings.RegistryLastID, PastUnknownSchemaIDs(topic.Configs))
+	}
+	topic.Configs = settings.SkipRegistryIDs(topic.Configs)
+}
+
+// SkippedCheckpoint reports whether the newest checkpoint cannot be read.
+func (c *Continued) SkippedCheckpoint() bool { return c.skipped }
