@@ -1,6 +1,7 @@
 package link
 
 import (
+	"flag"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -29,6 +30,8 @@ const (
 	withBucket = "firn.object.store=s3://bucket"
 )
 
+var defaultTimers = flag.Bool("default-timers", false, "do not shorten the intervals of background work")
+
 var readCommitted = kgo.FetchIsolationLevel(kgo.ReadCommitted())
 
 // world has two clusters, and no link until the test creates one.
@@ -49,6 +52,7 @@ func run(t *testing.T, body func(w *world)) { runWith(t, layout{}, body) }
 func runWith(t *testing.T, l layout, body func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{World: testbed.NewWorld(t), proxy: &proxy{}}
+		w.DefaultTimers = *defaultTimers
 		w.source = w.newCluster("source", max(l.sourceNodes, 1), objectstore.NewMemory(), l.source...).start()
 		w.target = w.newCluster("target", max(l.targetNodes, 1), objectstore.NewMemory(), l.target...).start()
 		body(w)
@@ -72,12 +76,18 @@ func (w *world) newCluster(name string, size int, bucket *objectstore.Memory, se
 		seeds = append(seeds, fmt.Sprint(name, id, ":9092"))
 	}
 	for id := 1; id <= size; id++ {
-		h := w.NewHost(fmt.Sprint(name, id), bucket, fmt.Sprint("node.id=", id), "log.cleaner.backoff.ms=1000")
+		h := w.NewHost(fmt.Sprint(name, id), bucket, fmt.Sprint("node.id=", id))
+		if !w.DefaultTimers {
+			h.Settings = append(h.Settings, "log.cleaner.backoff.ms=1000")
+		}
 		if size > 1 {
 			h.Settings = append(h.Settings, "process.roles=broker,controller", "controller.listener.names=CONTROLLER",
 				"controller.quorum.voters="+strings.Join(voters, ","), fmt.Sprint("default.replication.factor=", size),
 				fmt.Sprintf("listeners=PLAINTEXT://%s:9092,CONTROLLER://%[1]s:9093", h.Name),
-				"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+				"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT")
+		}
+		if size > 1 && !w.DefaultTimers {
+			h.Settings = append(h.Settings,
 				"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=750", "replica.lag.time.max.ms=5000")
 		}
 		h.Settings, h.Seeds = append(h.Settings, settings...), seeds

@@ -1,6 +1,7 @@
 package readreplica
 
 import (
+	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -34,9 +35,12 @@ type host struct {
 
 const sourceURL = "s3://source"
 
+var defaultTimers = flag.Bool("default-timers", false, "do not shorten the intervals of background work")
+
 func run(t *testing.T, body func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{World: testbed.NewWorld(t), bucket: objectstore.NewMemory()}
+		w.DefaultTimers = *defaultTimers
 		w.seen = objectstore.NewFaulty(w.bucket, func(call objectstore.Call, _ objectstore.Fault) {
 			w.requests.Add(1)
 			if op := call.Operation; op != objectstore.OpGet && op != objectstore.OpList && op != objectstore.OpStat {
@@ -50,7 +54,11 @@ func run(t *testing.T, body func(w *world)) {
 }
 
 func (w *world) newSource(name string, bucket objectstore.Bucket) *host {
-	return w.newHost(name, bucket, "firn.object.store="+sourceURL, "log.cleaner.backoff.ms=1000")
+	h := w.newHost(name, bucket, "firn.object.store="+sourceURL)
+	if !w.DefaultTimers {
+		h.Settings = append(h.Settings, "log.cleaner.backoff.ms=1000")
+	}
+	return h
 }
 
 func (w *world) newHost(name string, own objectstore.Bucket, settings ...string) *host {
@@ -148,7 +156,15 @@ func (h *host) partition() *image.Partition {
 }
 
 // settle lets records reach the bucket, a checkpoint and the replicas.
-func settle() { time.Sleep(7 * time.Second) }
+func settle() { wait(7*time.Second, 2*time.Minute) }
+
+// wait sleeps for as long as some background work takes with shortened timers, or with the defaults.
+func wait(shortened, byDefault time.Duration) {
+	if *defaultTimers {
+		shortened = byDefault
+	}
+	time.Sleep(shortened)
+}
 
 // keys lists the objects whose keys contain a text.
 func (w *world) keys(part string) (keys []string) {

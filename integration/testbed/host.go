@@ -47,13 +47,17 @@ func (w *World) NewHost(name string, bucket objectstore.Bucket, settings ...stri
 
 // Setup returns the arguments of firn.Start and firn.Restore.
 func (h *Host) Setup() (firn.Config, firn.Dependencies) {
-	config, err := firn.LoadConfig(firn.Sources{Set: append([]string{
+	common := []string{
 		"listeners=PLAINTEXT://" + h.Name + ":9092", "firn.http.listener=" + h.Name + ":9644", "firn.http.write=true",
 		"firn.data.dir=" + machine.DataDir, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1", "group.initial.rebalance.delay.ms=0", "firn.attach.poll.ms=1000",
-		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000", "firn.tier.gc.grace.ms=30000",
-		"firn.tier.checkpoint.interval.ms=1000", "firn.tier.merge.bytes=0",
-	}, h.Settings...)})
+		"transaction.state.log.num.partitions=1",
+	}
+	if !h.DefaultTimers {
+		common = append(common, "group.initial.rebalance.delay.ms=0", "firn.attach.poll.ms=1000",
+			"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000", "firn.tier.gc.grace.ms=30000",
+			"firn.tier.checkpoint.interval.ms=1000", "firn.tier.merge.bytes=0")
+	}
+	config, err := firn.LoadConfig(firn.Sources{Set: append(common, h.Settings...)})
 	h.Must(err)
 	handler := slog.NewTextHandler(io.MultiWriter(h.Output(), &h.log), &slog.HandlerOptions{Level: slog.LevelWarn})
 	dependencies := firn.Dependencies{

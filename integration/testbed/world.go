@@ -18,6 +18,8 @@ type World struct {
 	*testing.T
 	Network *network.Memory
 	Hosts   []*Host
+	// DefaultTimers leaves the intervals of background work at their defaults, unless a host sets them.
+	DefaultTimers bool
 
 	provoked []string // names of health checks
 }
@@ -66,11 +68,14 @@ func (w *World) Equal(what string, got, want any) {
 	}
 }
 
-// Eventually is Equal for a value that may take two minutes to get there.
+// Eventually is Equal for a value that may take two minutes to get there, or ten with default timers.
 func (w *World) Eventually(what string, get func() any, want any) {
 	w.Helper()
-	got := get()
-	for start := time.Now(); fmt.Sprint(got) != fmt.Sprint(want) && time.Since(start) < 2*time.Minute; got = get() {
+	got, patience := get(), 2*time.Minute
+	if w.DefaultTimers {
+		patience = 10 * time.Minute
+	}
+	for start := time.Now(); fmt.Sprint(got) != fmt.Sprint(want) && time.Since(start) < patience; got = get() {
 		<-time.After(250 * time.Millisecond)
 	}
 	w.Equal(what, got, want)
