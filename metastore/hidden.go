@@ -31,10 +31,19 @@ func (t *transition) hideRecords(cmd command.HideRecords) (any, error) {
 
 // advanceShown is AdvanceStart, which is for logs without hidden records.
 func (t *transition) advanceShown(cmd command.AdvanceStart) (any, error) {
-	if tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch); err == nil && tier.Undo.Hides() && cmd.Start > tier.Start {
+	if tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch); err == nil && tier.Undo.Hides() && cmd.Start > tier.Start &&
+		!t.crossesGap(cmd, tier) {
 		return tier, hiddenError(tier)
 	}
 	return t.advanceStart(cmd)
+}
+
+// crossesGap reports whether a link removes all records before a gap, because the outcome of a transaction among them
+// is unknown. The copy cannot continue until they are gone.
+func (t *transition) crossesGap(cmd command.AdvanceStart, tier image.TierState) bool {
+	topic, _ := t.image.HeadingByID(cmd.Partition.ID)
+	return topic.Link.Is(image.LinkCopying) && !topic.Link.Keep && cmd.Start >= max(tier.End, tier.ShownStart()) &&
+		t.image.FeatureLevel(command.Feature) >= command.Level9
 }
 
 func hiddenError(tier image.TierState) error {

@@ -43,7 +43,7 @@ func newLinks(b *base.Base, p *partitions, handlers *api.Handlers, deps Dependen
 		Connect:  func(l source.Link) *source.Client { return source.New(sourceOptions(b, deps), l) },
 
 		SyncGroups: p.linkGroups.Sync, Groups: p.linkGroups.Status, CopyAccess: newLinkSecurity(b, p).Copy,
-		UsedTopics: p.linkGroups.Used, SyncPassed: p.linkGroups.SyncPassed,
+		UsedTopics: p.linkGroups.Used, ReserveSchemaIDs: p.schemas.ReserveLostIDs, SyncPassed: p.linkGroups.SyncPassed,
 	}, b.Meta)
 	view.Watch(service.Apply)
 	return service

@@ -79,6 +79,9 @@ func (j *judge) linkLag(link *view.Link, status string) {
 			progress += ", about " + span(time.Duration(p.SecondsLeft)*time.Second) + " left"
 		}
 	}
+	if s.example.Reason != "" {
+		progress += " (" + s.example.Reason + ")"
+	}
 	j.find("link_copying", view.Notice, s, "Link "+link.Name+" is catching up in "+s.topics.text("topic")+progress+".",
 		status+" shows each topic.")
 }

@@ -45,6 +45,9 @@ func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
 		return
 	}
+	if previous != nil && previous.link.Is(image.LinkSealed) && previous.link.Before == image.LinkOpen {
+		p.resumedIn.Store(int32(next.epoch))
+	}
 	if p.log != nil { // nil if it failed to open
 		p.log.HoldUploads(p.mayDiscard(next))
 	}
@@ -56,6 +59,9 @@ func (p *Partition) applyLink(previous, next *leadership) {
 			"partition", p.topicPartition.String(), "err", err)
 	}
 }
+
+// JustResumed reports whether the leader epoch is the one in which a promoted partition became a copy again.
+func (c Copy) JustResumed() bool { return c.resumedIn.Load() == int32(c.Epoch) }
 
 // mayDiscard reports whether a resumed partition has records from after its promotion that can still be removed. Only a
 // comparison shows whether the source has them too. A paused or stopped link makes none, and its copied records must

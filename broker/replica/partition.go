@@ -62,6 +62,7 @@ type Partition struct {
 
 	// Of the leader of a linked partition: see Copy.
 	sourceEnd  atomic.Pointer[storage.EpochEndOffset]
+	resumedIn  atomic.Int32 // see Copy.JustResumed
 	truncation atomic.Pointer[sourceTruncation]
 }
 

@@ -39,6 +39,10 @@ func (t *task) status(ctx context.Context, link *image.Link) Status {
 	if known.access != "" && link.Active() {
 		s.Warnings = append(s.Warnings, Warning{Text: known.access})
 	}
+	if known.groupConfigs != "" && link.Active() {
+		s.Warnings = append(s.Warnings, Warning{Text: known.groupConfigs})
+	}
+	s.Warnings = append(s.Warnings, t.schemaWarnings(topics)...)
 	asking, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var err error
@@ -115,7 +119,7 @@ func describeTopic(topic image.Heading, found logs, known *topicKnowledge, now t
 	switch topic.Link.State {
 	case image.LinkCopying:
 		known.sourceEnds = found.sourceEnds(topic, known.sourceEnds)
-		s.describeCopy(topic, found, &known.history, now)
+		s.describeCopy(topic, found, known, now)
 		known.followed = known.followed || s.State == Following
 		if now.Before(known.promotingUntil) {
 			s.State = worse(s.State, Promoting)
@@ -152,7 +156,8 @@ func (l logs) sourceEnds(topic image.Heading, before []int64) []int64 {
 	return ends
 }
 
-func (s *TopicStatus) describeCopy(topic image.Heading, found logs, h *history, now time.Time) {
+func (s *TopicStatus) describeCopy(topic image.Heading, found logs, known *topicKnowledge, now time.Time) {
+	h := &known.history
 	s.State = Following
 	current, complete, behind := sample{at: now}, true, time.Duration(0)
 	for _, tp := range partitionsOf(topic) {
@@ -161,15 +166,15 @@ func (s *TopicStatus) describeCopy(topic image.Heading, found logs, h *history, 
 		if r == nil && now.Sub(h.levelAt) < sampleEvery { // its leader is still opening the log
 			state, reason = Copying, ""
 		}
-		if worse(s.State, state) != s.State {
+		if worse(s.State, state) != s.State || state == s.State && s.Reason == "" {
 			if s.State, s.Reason = state, reason; state == Stopped {
 				s.Stop = r.Stop
 			}
 		}
 		if complete = complete && r != nil && r.SourceEnd >= 0; r != nil {
 			current.bytes += r.Bytes
-			current.behind += max(r.SourceEnd-r.HighWatermark, 0)
-			behind = max(behind, r.Behind)
+			records, age := known.lag(r, now)
+			current.behind, behind = current.behind+records, max(behind, age)
 		}
 	}
 	s.Progress = Progress{RecordsBehind: current.behind, SecondsBehind: int64(behind.Seconds()), SecondsLeft: -1}
@@ -189,6 +194,8 @@ func partitionState(tp kafka.TopicPartition, r *Report) (state State, reason str
 		return Stopped, fmt.Sprintf("partition %d: %s", tp.Partition, cmp.Or(r.Reason, stopText(r.Stop)))
 	case r.Waiting != "":
 		return Waiting, fmt.Sprintf("partition %d: %s", tp.Partition, r.Waiting)
+	case r.Delayed != "":
+		return Copying, fmt.Sprintf("partition %d: %s", tp.Partition, r.Delayed)
 	case !r.Readable || r.Behind >= followingWithin:
 		return Copying, ""
 	}

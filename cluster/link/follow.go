@@ -155,12 +155,13 @@ func (p *pass) planNew(img *image.Image, from *source.Topic, read sourceConfigs,
 		return topic, nil, fmt.Errorf("failed to read its settings at the source: %w", read.Err)
 	}
 	own := ownConfigs(from.Name, p.link.Keep)
-	if before, found := img.TopicByID(old); found && before.Linked() {
+	if before, found := img.TopicByID(old); found && before.Link != nil {
 		if topic.Replaces, err = p.Topics.Deletion(img, before); err != nil {
 			return topic, nil, err
 		}
 		own, img = image.FollowConfigs(before.Configs, before.Link.Configs, nil), img.WithoutTopic(before)
 	}
+	kept := takeRegistryState(own)
 	if err := img.CheckNewTopicName(from.Name); err != nil {
 		return topic, nil, err
 	}
@@ -168,6 +169,7 @@ func (p *pass) planNew(img *image.Image, from *source.Topic, read sourceConfigs,
 	partitions := from.Partitions[:min(len(from.Partitions), controller.MaxPartitionsPerRequest)]
 	topic.NewTopic, next, err = p.Topics.New(img, from.Name, image.FollowConfigs(own, nil, copied),
 		int32(len(partitions)), partitions[0].Replicas)
+	maps.Copy(topic.Configs, kept)
 	topic.SourceID, topic.Copied, topic.Epochs = from.ID, copied, epochsOf(partitions)
 	p.noteConfigs(topic.ID, read, rejected)
 	return topic, next, err

@@ -53,6 +53,9 @@ func (t *task) delete(ctx context.Context) (left []string, err error) {
 		if err := t.SyncGroups(syncing, t.name, nil); err != nil {
 			return nil, fmt.Errorf("the link was not deleted, because the offsets of its groups are not final yet: %w", err)
 		}
+		if err := t.ReserveSchemaIDs(syncing, t.name); err != nil {
+			return nil, fmt.Errorf("the link was not deleted, because the ids of lost schemas are not reserved yet: %w", err)
+		}
 	}
 	err = t.update(ctx, nil, func(link image.Link, topics []image.Heading) command.ChangeLink {
 		cmd := command.ChangeLink{Link: &link, Delete: true}

@@ -98,6 +98,8 @@ func (p *pass) run(ctx context.Context) (err error) {
 	}
 	p.watch(ctx)
 	p.copyAccess(ctx)
+	p.copyGroupConfigs(ctx)
+	p.readStalledEnds(ctx, found)
 	return nil
 }
 

@@ -254,6 +254,9 @@ func (p *promotion) store(ctx context.Context, final logs, view sourceView) erro
 			p.warn("topic %s: %s", topic.Name, warning)
 		}
 	}
+	if warning := p.snapshot().groupConfigs; warning != "" {
+		p.warn("%s", warning)
+	}
 	for _, topic := range p.snapshot().skipped {
 		if p.whole() {
 			p.warn("topic %s was not copied: %s", topic.Topic, topic.Reason)

@@ -41,6 +41,7 @@ type Report struct {
 	Bytes        int64         // copied by this leader
 	Throttled    time.Duration // the wait that the source's quota last asked for
 	Waiting      string        // why the copy makes no progress for now
+	Delayed      string        // why it has not advanced lately, although nothing has failed
 	Stop         string        // why the copy does not continue: one of the Stop constants of package image
 	Reason       string        // the details of Stop
 	Events       []Event       // the latest gaps and truncations

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -47,6 +48,9 @@ func (r *resumption) run(ctx context.Context) error {
 			return fmt.Errorf("nothing was resumed: topic %s: %w", topic.Name, err)
 		}
 	}
+	if err := cmp.Or(r.checkSchemasUnused(ctx), r.checkNewCopies(ctx)); err != nil {
+		return err
+	}
 	if err := r.closeOpen(ctx, found); err != nil {
 		return err
 	}
@@ -54,6 +58,33 @@ func (r *resumption) run(ctx context.Context) error {
 		r.cmd.Link.Promoted = false
 	}
 	if err := r.propose(ctx, r.cmd); err != nil || len(r.again) == 0 {
+		return err
+	}
+	if err := r.replace(ctx); err != nil {
+		return fmt.Errorf("failed to replace %s; repeat the command: %w", listed(namesOf(r.again)), err)
+	}
+	return nil
+}
+
+func (r *resumption) replaces(topic image.Heading) bool {
+	return slices.ContainsFunc(r.again, func(other image.Heading) bool { return other.ID == topic.ID })
+}
+
+// checkNewCopies checks that the replacements can be created.
+func (r *resumption) checkNewCopies(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	configs := r.source(r.link).Configs(ctx, namesOf(r.again))
+	for _, topic := range r.again {
+		if _, _, err := r.planNew(r.img, r.metadata.Topic(topic.Name), configs[topic.Name], topic.ID); err != nil {
+			return conflict("nothing was resumed: topic %s cannot be copied again: %v", topic.Name, err)
+		}
+	}
+	return nil
+}
+
+func (r *resumption) replace(ctx context.Context) error {
+	if err := r.releaseSchemas(ctx); err != nil {
 		return err
 	}
 	if r.link, _ = r.Metadata.Image().Link(r.name); r.link == nil {
@@ -102,6 +133,8 @@ func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) 
 	switch {
 	case topic.Link.Is(image.LinkEnding):
 		return conflict("it is being promoted")
+	case r.discardsSchemas(topic):
+		err, r.again = r.checkSchemasReplacement(ctx, topic), append(r.again, topic)
 	case r.change.CopyAnew && (named || stopped || !topic.Linked()):
 		if err = r.checkReplacement(topic); err == nil {
 			err = r.checkSource(ctx, topic)
@@ -146,8 +179,6 @@ func (r *resumption) checkSource(ctx context.Context, topic image.Heading) (err 
 	switch {
 	case from == nil || from.Err != nil:
 		return conflict("the source has no such topic; promote the copy with --now, or delete it")
-	case settings.IsRegistryManaged(topic.Configs):
-		return conflict("the schema registry of this cluster has written to it")
 	case copyOfCopy(r.img, r.link, from) != "":
 		return conflictError(copyOfCopy(r.img, r.link, from))
 	}
@@ -163,6 +194,8 @@ func (r *resumption) checkContinues(ctx context.Context, topic image.Heading) er
 	switch from := r.metadata.Topic(topic.Name); {
 	case replaced(topic, from) || topic.Link.SourceCluster != r.link.SourceCluster:
 		return conflict("the source has another topic of that name; %s", advice)
+	case settings.IsRegistryManaged(topic.Configs):
+		return conflict("the schema registry of this cluster has written to it; %s", advice)
 	case len(from.Partitions) < int(topic.PartitionCount):
 		return conflict("it has more partitions than at the source; %s", advice)
 	case topic.Linked():
@@ -198,8 +231,9 @@ func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 	}
 	for _, topic := range sealed {
 		change := changeTo(topic, image.LinkCopying, "")
-		if r.change.CopyAnew {
+		if r.replaces(topic) {
 			change = changeTo(topic, image.LinkStopped, image.StopDiverged) // until it is replaced
+			change.Link.Keep = false                                        // see checkSchemasReplacement
 		}
 		if len(final.writtenHere(topic)) == 0 {
 			change.Link.Cuts = nil
@@ -240,7 +274,7 @@ func (r *resumption) checkDiscard(topics []image.Heading, found logs) error {
 				return settings.HeldError(topic.Name)
 			case topic.Link.Erased:
 				return conflict("nothing was resumed: %s cannot be cut back, because it has an erasure", own.TopicPartition)
-			case r.change.CopyAnew || !r.change.Discard:
+			case r.replaces(topic) || !r.change.Discard:
 			case config.CleanupCompact, int(own.Partition) >= len(topic.Link.Cuts),
 				found[own.TopicPartition].Start > own.Start, exists && p.Tier != nil && p.Tier.End > own.Start:
 				return conflict("nothing was resumed: %s cannot be cut back, because it is compacted, new, or already "+

@@ -54,6 +54,8 @@ type Options struct {
 	SyncPassed func(ctx context.Context, link string, topics []string) error
 	Groups     func(ctx context.Context, link string) ([]Group, error)
 	CopyAccess func(context.Context, *image.Link) error // ACLs and quotas
+	// ReserveSchemaIDs keeps the registry from assigning the ids that a forced promotion may have lost.
+	ReserveSchemaIDs func(ctx context.Context, link string) error
 	// UsedTopics returns those of the topics in which a group has a position of its own here.
 	UsedTopics func(ctx context.Context, link string, topics []string) ([]string, error)
 }

@@ -28,7 +28,8 @@ type task struct {
 	// turn is held while topics are sealed. A sealed topic without a holder was left behind by a failure.
 	turn *limit.Gate
 	// polling is held during a poll, and taken before turn.
-	polling *limit.Gate
+	polling      *limit.Gate
+	groupConfigs groupConfigs
 
 	mu    sync.Mutex // guards known
 	known knowledge
@@ -36,11 +37,12 @@ type task struct {
 
 // knowledge is what a task has learned since this node became the controller.
 type knowledge struct {
-	failure   string // of the last poll
-	access    string // why ACLs or quotas were not copied
-	contactAt int64
-	skipped   []Skipped
-	topics    map[kafka.TopicID]*topicKnowledge
+	failure      string // of the last poll
+	access       string // why ACLs or quotas were not copied
+	groupConfigs string // why settings of groups were not copied
+	contactAt    int64
+	skipped      []Skipped
+	topics       map[kafka.TopicID]*topicKnowledge
 }
 
 type topicKnowledge struct {
@@ -49,6 +51,7 @@ type topicKnowledge struct {
 	warning        string
 	rejected       string  // why an existing topic is not continued
 	sourceEnds     []int64 // the last known ones; never changed in place
+	stalledEnds    []int64 // as the last poll read them, if a partition was stalled
 	loggedAt       time.Time
 	promotingUntil time.Time
 	followed       bool // it has been in the state Following
@@ -59,6 +62,7 @@ func newTask(options *Options, name string) *task {
 	return &task{
 		Options: options, name: name, logger: options.Logger.With("link", name), changed: make(chan struct{}, 1),
 		turn: limit.NewGate(1), polling: limit.NewGate(1), known: knowledge{topics: map[kafka.TopicID]*topicKnowledge{}},
+		groupConfigs: groupConfigs{last: map[string]map[string]string{}},
 	}
 }
 

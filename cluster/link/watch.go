@@ -23,6 +23,9 @@ func (t *task) readEnds(ctx context.Context, link *image.Link, topics []image.He
 // watched returns the topics whose ends at the source matter, although no leader fetches them.
 func (p *pass) watched() []image.Heading {
 	return slices.DeleteFunc(inState(p.topics, image.LinkPaused, image.LinkOpen), func(topic image.Heading) bool {
+		if hasOwnSchemas(topic) && slices.ContainsFunc(p.topics, image.Heading.Linked) {
+			return false // see schemaWarnings
+		}
 		return topic.Link.Is(image.LinkOpen) && p.Now().Sub(time.UnixMilli(topic.Link.PromotedAt)) > watchFor
 	})
 }

@@ -78,6 +78,25 @@ func lastAssignedID(topic *image.Topic, highestInLog int64) int64 {
 	return last
 }
 
+// ReserveLostIDs stores the gap that a forced promotion requires. It must precede the deletion of the link, which is
+// the only other record of that promotion.
+func (s *Service) ReserveLostIDs(ctx context.Context, link string) error {
+	topic := s.topic()
+	if topic == nil || topic.Link == nil || topic.Link.Name != link || topic.Linked() || !topic.Link.Forced ||
+		settings.IsRegistryManaged(topic.Configs) || len(topic.Partitions) != 1 {
+		return nil
+	}
+	state, err := s.current(ctx)
+	if err != nil {
+		return err
+	}
+	last := lastAssignedID(topic, int64(state.Stats().HighestID))
+	if last <= settings.RegistryID(topic.Configs, settings.RegistryLastID) {
+		return nil
+	}
+	return s.alter(ctx, map[string]string{settings.RegistryLastID: strconv.FormatInt(last, 10)})
+}
+
 // claim takes over the topic, and records the highest id in the metadata. If a restore from the latest known checkpoint
 // would not skip that id, it waits for a new checkpoint.
 func (s *Service) claim(ctx context.Context, topic *image.Topic, highestID int64) error {

@@ -48,16 +48,15 @@ func (w *world) archiveAnEmptiedCopy() *world {
 // The first copy briefly starts at offset 1, so the archive compares its empty batch with the batch x y z.
 func TestAnArchiveSkipsNoRecordOfABatchThatOverlapsItsGap(t *testing.T) {
 	runWith(t, layout{targetNodes: 3, target: []string{withBucket}}, func(w *world) {
-		w.MayEndWith("link_gaps", "link_stopped")
+		w.MayEndWith("link_gaps")
 		archive := w.archiveAnEmptiedCopy()
 		time.Sleep(10 * time.Minute)
 		w.Must(w.resumeLink(link.Change{}))
+		w.awaitWords("3:z")
+		archive.awaitWords("0:a 3:z")
+		archive.target.NewEpoch() // it compares its part of the batch with the whole
+		archive.awaitStates("t=following")
 		w.source.Write("t", 0, "b")
-		w.awaitWords("3:z 4:b")
-		time.Sleep(10 * time.Minute)
-		state, records := archive.status().Topics[0].State, archive.target.Read("t")
-		if state != "stopped" && !strings.Contains(records, "3:z") {
-			w.Errorf("the archive is %s with the records %s, but its source has 3:z 4:b", state, records)
-		}
+		archive.awaitWords("0:a 3:z 4:b")
 	})
 }

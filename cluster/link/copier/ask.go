@@ -34,7 +34,7 @@ func (t *task) compareAll(ctx context.Context, due []*partition) {
 			c.err = c.locate(topics[p.TopicPartition().Topic])
 		}
 		if c.err != nil {
-			p.fail(nil, c.err)
+			c.giveUp()
 			continue
 		}
 		byLeader[c.leader] = append(byLeader[c.leader], c)
@@ -45,11 +45,10 @@ func (t *task) compareAll(ctx context.Context, due []*partition) {
 		asking.Go(func() {
 			err := ask(ctx, client, byLeader[leader])
 			for _, c := range byLeader[leader] {
-				if c.err = cmp.Or(err, c.err); c.err == nil {
-					c.err = c.conclude(ctx)
-				}
-				if c.err != nil {
-					c.fail(nil, c.err)
+				if c.err = cmp.Or(err, c.err); c.err != nil {
+					c.giveUp()
+				} else if err := c.conclude(ctx); err != nil {
+					c.fail(nil, err)
 				}
 			}
 		})

@@ -12,11 +12,15 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // staleMetadata is how long a leader epoch below the log's is blamed on the metadata of one broker of the source.
 const staleMetadata = time.Minute
+
+// maxUploadHold is how long the uploads of a resumed partition wait for a comparison with the source.
+const maxUploadHold = time.Minute
 
 // comparison finds out whether a log is the beginning of the source's.
 type comparison struct {
@@ -76,17 +80,8 @@ func (c *comparison) conclude(ctx context.Context) error {
 		partition: c.partition, broker: c.task.broker(c.leader), epoch: c.epoch,
 		from: c.start, fromEpoch: min(c.startEpoch, c.epoch), common: end,
 	}
-	if c.epochEnd.EndOffset >= 0 {
-		s.common = c.Local.DivergesAt(c.epochEnd)
-	}
-	if s.common == end-1 && c.epochEnd.EndOffset >= end {
-		empty, err := c.isEmptyBatch(ctx, s.common)
-		if err != nil {
-			return fmt.Errorf("read the last copied batch from the object store: %w", err)
-		}
-		if empty { // it ends a gap, in a leader epoch without records that the source has forgotten
-			s.common = end
-		}
+	if err := c.findCommon(ctx, s, end); err != nil {
+		return err
 	}
 	if s.common < end && c.latest == c.epoch {
 		return c.errOtherLog("the source's log ends at offset %d instead of %d, without an election", s.common, end)
@@ -109,6 +104,23 @@ func (c *comparison) conclude(ctx context.Context) error {
 		}
 	}
 	c.begin(s)
+	return nil
+}
+
+// findCommon finds how much of a log that ends at an offset the source has.
+func (c *comparison) findCommon(ctx context.Context, s *stream, end int64) error {
+	if c.epochEnd.EndOffset >= 0 {
+		s.common = c.Local.DivergesAt(c.epochEnd)
+	}
+	if s.common == end-1 && c.epochEnd.EndOffset >= end || s.common == end && end > 0 && c.overlapAt.Load() == end {
+		empty, err := c.isEmptyBatch(ctx, end-1)
+		if err != nil {
+			return fmt.Errorf("read the last copied batch from the object store: %w", err)
+		}
+		if empty { // it ends a gap, maybe in a leader epoch without records that the source has forgotten
+			s.common, s.endsInGap = end, true
+		}
+	}
 	return nil
 }
 
@@ -173,6 +185,20 @@ func (c *comparison) checkEpochOrder() error {
 	return fmt.Errorf("the copy has leader epoch %d, but the source is only at %d", c.latest, c.epoch)
 }
 
+// giveUp ends a comparison that has failed. Copied records must not stay out of the bucket for as long as the source
+// is silent, so a resumed partition then discards its own records unasked. In a later leader epoch it cannot tell
+// them from copied ones, and uploads both.
+func (c *comparison) giveUp() {
+	if c.Local.UploadsHeld() && c.Config().RemoteStorageEnable && time.Since(c.created) >= maxUploadHold {
+		if cut, _ := c.LastCut(); c.JustResumed() {
+			c.err = c.truncate(cut.Offset, "they were written here after the promotion")
+		} else {
+			c.ReleaseUploads()
+		}
+	}
+	c.fail(nil, c.err)
+}
+
 // prepareGap handles the transactions whose markers the source may have deleted. A later marker of the same producer
 // must not decide their records.
 func (c *comparison) prepareGap(ctx context.Context) error {
@@ -183,6 +209,9 @@ func (c *comparison) prepareGap(ctx context.Context) error {
 	case c.Link.Keep || c.Config().Hold:
 		return stopf(image.StopGap, "the source deleted offsets %d to %d before they were copied, so the outcome of the "+
 			"transaction of producer %d at offset %d is unknown", end, c.start-1, open[0].ProducerID, open[0].FirstOffset)
+	case c.HiddenEnd() > 0 && c.task.options.Metadata.Image().FeatureLevel(command.Feature) < command.Level9:
+		return fmt.Errorf("the source deleted offsets %d to %d during a transaction, so the hidden records before them "+
+			"must expire first: run `firn undo drop %s`, or raise the feature level", end, c.start-1, c.TopicPartition().Topic)
 	}
 	return c.DropBelow(ctx, end)
 }

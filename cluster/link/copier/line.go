@@ -30,15 +30,32 @@ const (
 type broker struct {
 	id kafka.BrokerID
 
-	mu        sync.Mutex // guards the fields below; a leaf
-	contact   time.Time  // of the last response that the partitions have taken
-	throttled time.Duration
+	mu sync.Mutex // guards the field below; a leaf
+	brokerState
 }
 
-func (b *broker) state() (contact time.Time, throttled time.Duration) {
+type brokerState struct {
+	contact time.Time // of the last response that the partitions have taken
+	// delivered is when a response last had records, and withheld when one last omitted some for which it had room.
+	delivered, withheld time.Time
+	throttled           time.Duration
+}
+
+func (b *broker) state() brokerState {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.contact, b.throttled
+	return b.brokerState
+}
+
+func (b *broker) noteResponse(delivered, withheld bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if delivered {
+		b.delivered = time.Now()
+	}
+	if withheld {
+		b.withheld = time.Now()
+	}
 }
 
 func (t *task) broker(id kafka.BrokerID) *broker {
@@ -64,13 +81,16 @@ type line struct {
 	byName   bool
 	topics   map[sourceTopic]kafka.TopicID // as responses name them, to their ids here
 	maxBytes int32
+	sizes    *sizer
 	// Of the last response.
 	received time.Time
 	throttle time.Duration
 }
 
 func (t *task) openLine(ctx context.Context, id kafka.BrokerID) (fetcher.Line, error) {
-	l := &line{task: t, broker: t.broker(id), topics: map[sourceTopic]kafka.TopicID{}, maxBytes: minFetchBytes}
+	l := &line{
+		task: t, broker: t.broker(id), topics: map[sourceTopic]kafka.TopicID{}, maxBytes: minFetchBytes, sizes: newSizer(),
+	}
 	client, err := t.source()
 	if err == nil {
 		l.Line, err = client.Open(ctx, id)
@@ -137,6 +157,7 @@ func (l *line) fetch(ctx, calm context.Context, request *kmsg.FetchRequest, pati
 			size += len(topic.Partitions[j].RecordBatches)
 		}
 	}
+	l.broker.noteResponse(size > 0, l.sizes.observe(response, size, time.Now()))
 	if took := time.Since(sent); took > 2*quickFetch {
 		l.maxBytes = max(l.maxBytes/2, minFetchBytes)
 	} else if took < quickFetch && size >= int(l.maxBytes)/2 {
@@ -167,6 +188,7 @@ func (l *line) translate(request *kmsg.FetchRequest) error {
 	if rate := l.task.perSecond.Load(); rate > 0 {
 		request.MaxBytes = int32(min(int64(l.maxBytes), rate/4+1))
 	}
+	l.sizes.prepare(request)
 	l.task.mu.Lock()
 	defer l.task.mu.Unlock()
 	if l.byName {

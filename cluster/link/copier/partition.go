@@ -59,6 +59,8 @@ type partition struct {
 	writing       chan struct{}
 	followedStart int64        // only task.followStarts uses it
 	holeEnd       atomic.Int64 // where the source's records begin, if that is known to be above its log start offset
+	overlapAt     atomic.Int64 // an end of the log that was found inside a batch of the source
+	created       time.Time
 	remoteWitness record.Batch // only comparisons use it
 
 	mu sync.Mutex // guards the fields below; those of a task and a broker are taken under it
@@ -91,10 +93,14 @@ type progress struct {
 	firstEnd   int64 // of the log, when this broker began to copy
 	// compactedEnd is the end of the last range that was reported as compacted.
 	compactedEnd int64
+	advanced     time.Time // when batches were last appended
+	// The high watermark has been at highWatermark, and below the end of the log, since uncommittedSince.
+	highWatermark    int64
+	uncommittedSince time.Time
 }
 
 func newPartition(t *task, current replica.Copy, before *partition) *partition {
-	p := &partition{Copy: current, task: t, totals: &totals{}, writing: make(chan struct{}, 1)}
+	p := &partition{Copy: current, task: t, totals: &totals{}, writing: make(chan struct{}, 1), created: time.Now()}
 	p.progress = progress{sourceEnd: -1, begun: time.Now(), firstStart: -1, firstEnd: current.Local.EndOffset()}
 	since := current.Link.LinkedAt
 	if of, found := t.options.Metadata.Image().Link(t.name); found && !current.Link.CopiedAgain {
@@ -141,7 +147,7 @@ func (p *partition) noteIdle() {
 	if s == nil {
 		return
 	}
-	contact, _ := s.broker.state()
+	contact := s.broker.state().contact
 	p.contact = later(p.contact, contact)
 	if end := p.Local.EndOffset(); s.verified && end >= p.sourceEnd {
 		if p.caughtUp.IsZero() { // between an append and noteCopied

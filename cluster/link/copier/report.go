@@ -63,7 +63,7 @@ func (p *partition) describe(r *link.Report) {
 	r.SourceEnd, r.SinceContact, r.Waiting = p.sourceEnd, time.Since(later(p.begun, p.contact)), p.waiting
 	if p.stream != nil {
 		r.Verified = p.stream.verified
-		_, r.Throttled = p.stream.broker.state()
+		r.Throttled = p.stream.broker.state().throttled
 	}
 	if !r.Verified || r.End < r.SourceEnd {
 		r.Behind = time.Since(later(p.begun, p.caughtUp))
@@ -72,6 +72,8 @@ func (p *partition) describe(r *link.Report) {
 		r.Stop, r.Reason = p.stopped.code, p.stopped.reason
 	} else if !p.epochAheadSince.IsZero() && time.Since(p.epochAheadSince) > staleMetadata {
 		r.Reason, r.Stop, r.Waiting = "diverged: "+p.waiting, image.StopDiverged, ""
+	} else if r.Waiting == "" {
+		p.explainStall(r)
 	}
 }
 

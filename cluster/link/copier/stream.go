@@ -37,6 +37,8 @@ type stream struct {
 	common    int64 // the offset up to which the leader epochs agree
 	// witness is the header of the last local batch below common, or nil. The stream first fetches that batch again.
 	witness record.Batch
+	// endsInGap is set if the batch below common is a placeholder, and a batch of the source continues beyond it.
+	endsInGap bool
 
 	// The partition's mu guards the rest. They change only with its writing token, too.
 	verified bool
@@ -115,16 +117,25 @@ func (s *stream) take(response replica.Fetched) error {
 		if err != nil {
 			return err
 		}
-		if first.BaseOffset() < s.common {
+		if first.NextOffset() <= s.common {
 			records = rest
 		}
 	}
+	return errors.Join(s.continueLog(records, response), corrupt)
+}
+
+// continueLog takes the batches of a response that follow the witness.
+func (s *stream) continueLog(records []byte, response replica.Fetched) error {
 	if len(response.Records) == 0 && s.from > s.Local.EndOffset() && response.HighWatermark == s.from {
 		empty := record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
 		empty.SetLeaderEpoch(max(s.fromEpoch, s.Local.LatestEpoch()))
 		records = empty
 	}
 	if err := s.checkHole(records, response.LogStartOffset); err != nil {
+		return err
+	}
+	records, err := s.trimOverlap(records)
+	if err != nil {
 		return err
 	}
 	// An empty local log would restart at such a batch instead of rejecting it, although the bucket has those offsets.
@@ -142,7 +153,7 @@ func (s *stream) take(response replica.Fetched) error {
 	if errors.Is(err, kafka.CorruptMessage) {
 		err = cmp.Or(s.checkOverlap(records), err)
 	}
-	return errors.Join(err, corrupt)
+	return err
 }
 
 // checkOverlap detects a divergence inside the batch that has the source's log start offset. The
@@ -177,13 +188,13 @@ func (s *stream) checkHole(records []byte, sourceStart int64) error {
 
 func (s *stream) checkWitness(theirs record.Batch) error {
 	truncates := s.common < s.Local.EndOffset()
-	likeness := compareBatches(s.witness, theirs)
+	likeness := compareBatches(s.witness, likeWitness(s.witness, theirs))
 	switch {
 	case truncates && (likeness != different || theirs.LeaderEpoch() != s.witness.LeaderEpoch()):
 		return s.diverged(likeness == same) // with another epoch, the next comparison truncates further
 	case likeness == different:
 		return s.errOtherLog("the source has other records at offset %d", s.common-1)
-	case theirs.BaseOffset() < s.common && theirs.NextOffset() > s.common: // it can be neither appended nor skipped
+	case theirs.BaseOffset() < s.common && theirs.NextOffset() > s.common && !isPlaceholder(s.witness):
 		return s.errOtherLog("the copy ends at offset %d, inside a batch of the source", s.common)
 	}
 	return nil
@@ -299,6 +310,10 @@ func (s *stream) noteCopied(size int) {
 	defer s.mu.Unlock()
 	if s.stream != s {
 		return
+	}
+	if size > 0 {
+		s.advanced = time.Now()
+		s.noteCommitted()
 	}
 	if s.caughtUp.IsZero() {
 		s.historyEnd = end

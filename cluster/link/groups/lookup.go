@@ -177,7 +177,10 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 			}
 		}
 	}
-	err := dropRecreated(ctx, client, topics)
+	metadata, err := dropRecreated(ctx, client, topics)
+	if err == nil {
+		client.Resolve(ctx, metadata, results)
+	}
 	readings := make(map[string]reading, len(ids))
 	for id, result := range results {
 		one := reading{err: errors.Join(result.Err, err), absent: result.Err == nil && len(result.Value) == 0}
@@ -198,9 +201,10 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 
 // dropRecreated removes the topics whose name has passed to another topic at the source, or all after an error. The
 // link stops such a topic only at its next poll.
-func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.Heading) error {
+func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.Heading,
+) (*source.Metadata, error) {
 	if len(topics) == 0 {
-		return nil
+		return &source.Metadata{}, nil
 	}
 	metadata, err := client.Metadata(ctx, slices.Sorted(maps.Keys(topics)))
 	maps.DeleteFunc(topics, func(name string, topic image.Heading) bool {
@@ -210,5 +214,5 @@ func dropRecreated(ctx context.Context, client *source.Client, topics map[string
 		there := metadata.Topic(name)
 		return there != nil && !there.ID.IsZero() && !topic.Link.SourceID.IsZero() && there.ID != topic.Link.SourceID
 	})
-	return err
+	return metadata, err
 }

@@ -73,6 +73,8 @@ type Commit struct {
 	Offset   int64
 	Metadata string
 	Pending  bool // a transaction is about to replace the offset, which is therefore not reported
+
+	epoch kafka.LeaderEpoch // of the last consumed record, or -1
 }
 
 // CommitQuery narrows a read of committed offsets.
@@ -101,7 +103,7 @@ func (c *Client) QueryCommits(ctx context.Context, groups []string, query Commit
 				var list commitList
 				for _, topic := range response.Topics {
 					for _, p := range topic.Partitions {
-						list.add(topic.Topic, p.Partition, p.Offset, p.Metadata, p.ErrorCode)
+						list.add(topic.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode)
 					}
 				}
 				found[batch[0]] = list.result(response.ErrorCode)
@@ -110,7 +112,7 @@ func (c *Client) QueryCommits(ctx context.Context, groups []string, query Commit
 				var list commitList
 				for _, topic := range group.Topics {
 					for _, p := range topic.Partitions {
-						list.add(topic.Topic, p.Partition, p.Offset, p.Metadata, p.ErrorCode)
+						list.add(topic.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode)
 					}
 				}
 				found[group.Group] = list.result(group.ErrorCode)
@@ -133,7 +135,8 @@ func (q CommitQuery) request(groups []string) *kmsg.OffsetFetchRequest {
 	return request
 }
 
-// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1.
+// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1. A
+// partition of the group that has no start offset yet has -1.
 func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Result[[]Commit] {
 	return route(ctx, c, groups, c.coordinators, func(line *Line, keys []string, found map[string]Result[[]Commit]) error {
 		request := &kmsg.DescribeShareGroupOffsetsRequest{}
@@ -148,7 +151,12 @@ func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Re
 			var list commitList
 			for _, topic := range group.Topics {
 				for _, p := range topic.Partitions {
-					list.add(topic.Topic, p.Partition, p.StartOffset, nil, p.ErrorCode)
+					if p.StartOffset < 0 && p.ErrorCode == 0 {
+						tp := partition{Topic: topic.Topic, Partition: p.Partition}
+						list.Value = append(list.Value, Commit{TopicPartition: tp, Offset: -1})
+						continue
+					}
+					list.add(topic.Topic, p.Partition, p.StartOffset, int32(kafka.NoLeaderEpoch), nil, p.ErrorCode)
 				}
 			}
 			found[group.GroupID] = list.result(group.ErrorCode)
@@ -159,12 +167,14 @@ func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Re
 
 type commitList Result[[]Commit]
 
-func (l *commitList) add(topic string, index int32, offset int64, metadata *string, code int16) {
+func (l *commitList) add(topic string, index int32, offset int64, epoch int32, metadata *string, code int16) {
 	tp := partition{Topic: topic, Partition: index}
 	switch kafka.Errno(code) {
 	case kafka.None:
 		if offset >= 0 {
-			l.Value = append(l.Value, Commit{TopicPartition: tp, Offset: offset, Metadata: textOf(metadata)})
+			l.Value = append(l.Value, Commit{
+				TopicPartition: tp, Offset: offset, Metadata: textOf(metadata), epoch: kafka.LeaderEpoch(epoch),
+			})
 		}
 	case kafka.UnstableOffsetCommit:
 		l.Value = append(l.Value, Commit{TopicPartition: tp, Offset: -1, Pending: true})

@@ -37,6 +37,8 @@ type Line struct {
 	versions  map[int16]kmsg.ApiVersionsResponseApiKey
 	opened    time.Time
 	renewAt   time.Time // shortly before the SASL session expires; zero if it does not
+	// deniedConfigList keeps a request that the user may not send out of the source's audit log.
+	deniedConfigList bool
 
 	sent    int32
 	out, in []byte

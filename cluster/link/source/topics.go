@@ -114,12 +114,17 @@ type Config struct {
 
 // Configs returns the settings of topics, including defaults. Sensitive settings and those without a value are omitted.
 func (c *Client) Configs(ctx context.Context, topics []string) map[string]Result[map[string]Config] {
+	return c.configs(ctx, kmsg.ConfigResourceTypeTopic, topics)
+}
+
+func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, names []string,
+) map[string]Result[map[string]Config] {
 	type result = Result[map[string]Config]
-	return readAt(ctx, c, AnyBroker, topics, func(line *Line, topics []string, found map[string]result) error {
+	return readAt(ctx, c, AnyBroker, names, func(line *Line, names []string, found map[string]result) error {
 		request := &kmsg.DescribeConfigsRequest{}
-		for _, topic := range topics {
+		for _, name := range names {
 			request.Resources = append(request.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic})
+				kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 		}
 		response, err := call[*kmsg.DescribeConfigsResponse](ctx, line, request, 4)
 		if err != nil {

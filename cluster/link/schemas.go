@@ -1,0 +1,97 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The functions of this file keep a schema id from having two meanings after a promotion.
+
+// hasOwnSchemas reports whether this cluster's schema registry has written to a topic, even if it was released since.
+func hasOwnSchemas(topic image.Heading) bool {
+	_, set := topic.Configs[settings.RegistryManaged]
+	return set && topic.Name == settings.RegistryTopic
+}
+
+// discardsSchemas reports whether a topic is replaced although --copy-anew was not given. The registry's topic is
+// compacted, so it cannot be cut back. It is stopped if an earlier attempt was interrupted.
+func (r *resumption) discardsSchemas(topic image.Heading) bool {
+	return hasOwnSchemas(topic) && (!topic.Linked() || r.change.Discard && topic.Link.Is(image.LinkStopped))
+}
+
+// checkSchemasReplacement allows a new copy in an archive too, where the registry's topic is compacted as at the
+// source. That requires the source to have the same topic still.
+func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.Heading) error {
+	if err := r.checkSource(ctx, topic); err != nil {
+		return err
+	}
+	switch same := topic.Link.SourceCluster == r.link.SourceCluster && !replaced(topic, r.metadata.Topic(topic.Name)); {
+	case !same && !r.change.CopyAnew:
+		return conflict("the source has another topic of that name; --copy-anew replaces the copy")
+	case same && !topic.Linked():
+		topic.Link = new(*topic.Link)
+		topic.Link.Keep = false
+	}
+	return r.checkReplacement(topic)
+}
+
+// checkSchemasUnused rejects discarding schemas while the link's topics keep records that may have their ids.
+func (r *resumption) checkSchemasUnused(ctx context.Context) error {
+	if !slices.ContainsFunc(r.open, hasOwnSchemas) {
+		return nil
+	}
+	staying := slices.DeleteFunc(inState(r.img.LinkTopics(r.name), image.LinkOpen), func(topic image.Heading) bool {
+		return slices.Contains(r.names, topic.Name)
+	})
+	found := r.collect(ctx, staying, ReportRequest{})
+	if blockers := found.unreported(staying); len(blockers) > 0 {
+		return conflict("nothing was resumed: %s", listed(blockers))
+	}
+	written := slices.DeleteFunc(staying, func(topic image.Heading) bool { return len(found.writtenHere(topic)) == 0 })
+	if len(written) > 0 {
+		return conflict("nothing was resumed, because records that were written here may use the schemas that %s would "+
+			"lose. Resume these topics with it: %s", settings.RegistryTopic, listed(namesOf(written)))
+	}
+	return nil
+}
+
+// releaseSchemas allows the deletion of the registry's topic. It is linked again by now, so nobody can write to it.
+func (r *resumption) releaseSchemas(ctx context.Context) error {
+	topic, _ := r.Metadata.Image().Heading(settings.RegistryTopic)
+	if !r.replaces(topic) || !settings.IsRegistryManaged(topic.Configs) {
+		return nil
+	}
+	_, err := r.Metadata.Propose(ctx, command.AlterConfigs{
+		Resource: command.ResourceTopic, Name: topic.Name,
+		Ops: []command.ConfigOp{{Name: settings.RegistryManaged, Value: new("false")}},
+	})
+	return err
+}
+
+// takeRegistryState removes the registry's settings from overrides. It returns the one that a new copy keeps, so that
+// the next promotion does not assign the discarded ids again.
+func takeRegistryState(overrides map[string]string) (kept map[string]string) {
+	if last, set := overrides[settings.RegistryLastID]; set {
+		kept = map[string]string{settings.RegistryLastID: last}
+	}
+	maps.DeleteFunc(overrides, func(name, _ string) bool { return settings.IsRegistryState(name) })
+	return kept
+}
+
+// schemaWarnings reports two registries that assign ids independently while records are still copied.
+func (t *task) schemaWarnings(topics []image.Heading) []Warning {
+	at := slices.IndexFunc(topics, hasOwnSchemas)
+	if at < 0 || !slices.ContainsFunc(topics, image.Heading.Linked) ||
+		writtenAtSource(topics[at].Link, t.note(topics[at].ID, nil).sourceEnds) == 0 {
+		return nil
+	}
+	return []Warning{{settings.RegistryTopic, fmt.Sprintf("both clusters have written to it since its promotion, so "+
+		"copied records may be decoded with the wrong schema. `firn link resume %s %s --discard` returns to the "+
+		"source's schemas", t.name, settings.RegistryTopic)}}
+}

@@ -1,0 +1,99 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// The functions of this file turn what a group has stored at the source into offsets at which it skips no record.
+
+type commitsByGroup = map[string]Result[[]Commit]
+
+// Resolve corrects the offsets in the topics of the metadata, or gives their group an error.
+//
+// An offset beyond the end of its leader epoch moves back to that end: the source has lost those records, and a copied
+// offset has no epoch from which a consumer could tell. A share group's unknown start offset becomes the log start
+// offset: Kafka stores none until the group has finished a record of the partition.
+func (c *Client) Resolve(ctx context.Context, metadata *Metadata, groups map[string]Result[[]Commit]) {
+	older, unstarted := map[partition][]kafka.LeaderEpoch{}, map[partition]bool{}
+	eachCommit(metadata, groups, func(commit *Commit, current kafka.LeaderEpoch) error {
+		switch tp := commit.TopicPartition; {
+		case commit.Offset < 0:
+			unstarted[tp] = true
+		case commit.epoch >= 0 && commit.epoch < current && !slices.Contains(older[tp], commit.epoch):
+			older[tp] = append(older[tp], commit.epoch)
+		}
+		return nil
+	})
+	starts := c.Offsets(ctx, slices.SortedFunc(maps.Keys(unstarted), comparePartitions), Start)
+	ends := c.allEpochEnds(ctx, older)
+	eachCommit(metadata, groups, func(commit *Commit, _ kafka.LeaderEpoch) error {
+		tp := commit.TopicPartition
+		read, asked := ends[partitionEpoch{tp, commit.epoch}]
+		if commit.Offset < 0 {
+			read, commit.Offset = starts[tp], starts[tp].Value.Offset
+		} else if asked && read.Value.Offset >= 0 {
+			commit.Offset = min(commit.Offset, read.Value.Offset)
+		}
+		if read.Err != nil {
+			return fmt.Errorf("validate its offset in %s: %w", tp, read.Err)
+		}
+		return nil
+	})
+}
+
+// eachCommit visits the offsets in known partitions, with their current leader epochs. An error fails the group.
+func eachCommit(metadata *Metadata, groups commitsByGroup, visit func(*Commit, kafka.LeaderEpoch) error) {
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		if kafka.IsImportPosition(id) { // a row of a file, not an offset
+			continue
+		}
+		for i := range groups[id].Value {
+			commit := &groups[id].Value[i]
+			topic := metadata.Topic(commit.Topic)
+			if topic == nil || commit.Pending || commit.Partition < 0 || int(commit.Partition) >= len(topic.Partitions) {
+				continue
+			}
+			if err := visit(commit, topic.Partitions[commit.Partition].LeaderEpoch); err != nil {
+				groups[id] = Result[[]Commit]{Err: err}
+				break
+			}
+		}
+	}
+}
+
+type partitionEpoch struct {
+	partition
+	epoch kafka.LeaderEpoch
+}
+
+// allEpochEnds is EpochEnds for several epochs of each partition. A request can name a partition only once.
+func (c *Client) allEpochEnds(ctx context.Context, epochs map[partition][]kafka.LeaderEpoch,
+) map[partitionEpoch]Result[Offset] {
+	ends := map[partitionEpoch]Result[Offset]{}
+	for round := 0; ; round++ {
+		asked := map[partition]kafka.LeaderEpoch{}
+		for tp, list := range epochs {
+			if round >= len(list) {
+				continue
+			}
+			if first := ends[partitionEpoch{tp, list[0]}]; first.Err != nil { // do not wait for a dead leader again
+				ends[partitionEpoch{tp, list[round]}] = first
+			}
+			asked[tp] = list[round]
+		}
+		if len(asked) == 0 {
+			return ends
+		}
+		maps.DeleteFunc(asked, func(tp partition, epoch kafka.LeaderEpoch) bool {
+			return ends[partitionEpoch{tp, epoch}].Err != nil
+		})
+		for tp, end := range c.EpochEnds(ctx, asked) {
+			ends[partitionEpoch{tp, asked[tp]}] = end
+		}
+	}
+}
