@@ -79,16 +79,21 @@ func (r *request) tables(namespace string, limit int) (identifiers []document, _
 	return identifiers, nil
 }
 
-// topicOf returns the topic that decides whether a table is listed. It downloads the metadata only if no topic names
-// the table.
+// topicOf returns the topic that decides whether a table is listed. It downloads the metadata unless exactly one topic
+// names the table.
 func (r *request) topicOf(namespace, name string) (string, error) {
 	if r.topics == nil {
 		r.topics = map[string]string{}
 		for topic := range r.image.Headings() {
-			r.topics[settings.ExportOf(topic.Configs).Table] = topic.Name
+			table := settings.ExportOf(topic.Configs).Table
+			if _, contested := r.topics[table]; contested {
+				r.topics[table] = ""
+			} else {
+				r.topics[table] = topic.Name
+			}
 		}
 	}
-	if topic, found := r.topics[namespace+"."+name]; found {
+	if topic := r.topics[namespace+"."+name]; topic != "" {
 		_, err := r.files.newest(r.Context(), namespace, name)
 		return topic, err
 	}
