@@ -8,7 +8,10 @@ func (n *node) declare(field *Column) {
 	}
 	isOtherObject := field.Type != n.kind && (field.Type == Struct || field.Type == Map)
 	n.barred = n.kind != JSON && ((field.Type == Binary) != (n.kind == Binary) || isOtherObject)
-	n.exact = field.Type != Float
+	n.exact, n.utc = field.Type != Float, field.Type == Timestamp && n.kind == Timestamp
+	for _, earlier := range n.earlier { // they come first, so they have just been told that the schema lacks them
+		earlier.declare(field)
+	}
 	declared := make([]*Column, len(n.children))
 	switch {
 	case field.Type != n.kind:

@@ -23,6 +23,11 @@ type node struct {
 
 	barred bool // by the type that the record's own schema declares
 	exact  bool // a float must not be rounded
+	utc    bool // a declared timestamp may lack its zone
+	mixed  bool // as in Column
+	doubt  doubt
+
+	earlier []*node // the field's other columns
 
 	schema   Schema // of the children
 	bindings map[*SourceType]*binding
@@ -32,8 +37,8 @@ type node struct {
 // newNode adds the leaves of a column whose parent has the given levels.
 func (r *Rows) newNode(column *Column, path string, repetition, definition uint8) *node {
 	definition++
-	n := &node{kind: column.Type, path: path, first: len(r.Leaves), definition: definition}
-	n.precision, n.scale = column.Precision, column.Scale
+	n := &node{kind: column.Type, path: path, first: len(r.Leaves), definition: definition, doubt: column.doubt}
+	n.precision, n.scale, n.mixed = column.Precision, column.Scale, column.Mixed
 	if column.Type == List || column.Type == Map {
 		repetition, definition = repetition+1, definition+1
 	}
@@ -57,6 +62,9 @@ func (n *node) adopt(child *node, column *Column) {
 	}
 	quoted, _ := json.Marshal(column.Field) // never fails for a string
 	child.lead = string(quoted) + ":"
+	if at, shared := n.byField[column.Field]; shared && n.kind == Struct {
+		child.supersede(n.children[at])
+	}
 	n.byField[column.Field] = len(n.children)
 	n.children, n.schema = append(n.children, child), append(n.schema, *column)
 }
@@ -125,7 +133,12 @@ func (r *Rows) object(n *node, repetition uint8) {
 				r.other = append(append(r.other, separator), s.data[start:value]...)
 			}
 			named := len(r.other)
-			if inColumn = r.read(child, repetition); inColumn {
+			if child.earlier == nil {
+				inColumn = r.read(child, repetition)
+			} else {
+				inColumn = r.readShared(child, repetition, visit)
+			}
+			if inColumn {
 				child.visit, filled = visit, filled+1
 			}
 			if inColumn && !r.partial {
@@ -194,7 +207,7 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	switch c := r.scanner.peek(); {
 	case c == 'n' && r.scanner.take("null"):
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition - 1})
-	case n.barred:
+	case n.barred, n.doubt != noDoubt && r.isDoubtful(n, c):
 		return false
 	case c == '{' && n.kind == Struct:
 		r.object(n, repetition)
@@ -203,7 +216,13 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	case c == '{' && n.kind == Map:
 		return r.entries(n, repetition)
 	default:
+		start := r.scanner.at
 		bits, fits := r.scalar(n, c)
+		if !fits && (n.mixed || n.utc) {
+			r.scanner.at = start
+			r.scanner.skip()
+			bits, fits = r.convert(n, r.scanner.data[start:r.scanner.at])
+		}
 		if !fits {
 			return false
 		}

@@ -23,43 +23,75 @@ type fieldNumber struct {
 	number  int32
 }
 
-// match returns for each field the index of its column, or −1. No column gets two fields. A Protobuf field number
-// decides first, then the field's name, and then its aliases.
+// match returns for each field the index of its last column, or −1. No column gets two fields. A Protobuf field number
+// or an origin decides first, then the field's name, and then its aliases.
 func (s Schema) match(fields Schema) []int {
-	byNumber, byName, byAlias := map[fieldNumber]int{}, map[string][]int{}, map[string][]int{}
+	m := matching{columns: s, fields: fields, places: slices.Repeat([]int{-1}, len(fields)), taken: s.superseded()}
+	m.byIdentity()
+	byName, byAlias, byReusedName := map[string][]int{}, map[string][]int{}, map[string][]int{}
 	for i := range fields {
-		for message, number := range fields[i].Numbers {
-			byNumber[fieldNumber{message, number}] = i
-		}
 		index := byName
+		if fields[i].history.reuses { // a column that has only this name is that of the renamed field
+			index = byReusedName
+		}
 		for _, name := range fields[i].names() {
 			index[name] = append(index[name], i)
 			index = byAlias
 		}
 	}
-	places, taken := slices.Repeat([]int{-1}, len(fields)), make([]bool, len(s))
-	pair := func(column int, candidates ...int) {
-		for _, i := range candidates {
-			if c := &s[column]; !taken[column] && places[i] < 0 && c.Holds == "" && !c.isRenumbered(&fields[i]) {
-				places[i], taken[column] = column, true
+	m.byNames(byName, false)
+	m.byNames(byAlias, false)
+	m.byNames(byAlias, true)
+	m.byNames(byReusedName, false)
+	return m.places
+}
+
+// matching is a call of match.
+type matching struct {
+	columns, fields Schema
+	places          []int  // by field
+	taken           []bool // by column
+}
+
+func (m *matching) pair(column int, candidates []int) {
+	for _, i := range candidates {
+		if c := &m.columns[column]; !m.taken[column] && m.places[i] < 0 && c.Holds == "" && !c.isRenumbered(&m.fields[i]) {
+			m.places[i], m.taken[column] = column, true
+		}
+	}
+}
+
+func (m *matching) byIdentity() {
+	byNumber, byOrigin := map[fieldNumber][]int{}, map[uint64][]int{}
+	for i := range m.fields {
+		for message, number := range m.fields[i].Numbers {
+			byNumber[fieldNumber{message, number}] = []int{i}
+		}
+		for _, origin := range m.fields[i].Origins {
+			byOrigin[origin] = []int{i}
+		}
+	}
+	for column := range m.columns {
+		c := &m.columns[column]
+		for _, message := range slices.Sorted(maps.Keys(c.Numbers)) {
+			m.pair(column, byNumber[fieldNumber{message, c.Numbers[message]}])
+		}
+		for _, origin := range c.Origins {
+			m.pair(column, byOrigin[origin])
+		}
+	}
+}
+
+// byNames pairs the columns by their retired names, or by the others.
+func (m *matching) byNames(index map[string][]int, retired bool) {
+	for column := range m.columns {
+		c := &m.columns[column]
+		for _, name := range c.names() {
+			if slices.Contains(c.history.retired, name) == retired {
+				m.pair(column, index[name])
 			}
 		}
 	}
-	for column := range s {
-		for _, message := range slices.Sorted(maps.Keys(s[column].Numbers)) {
-			if i, found := byNumber[fieldNumber{message, s[column].Numbers[message]}]; found {
-				pair(column, i)
-			}
-		}
-	}
-	for _, index := range []map[string][]int{byName, byAlias} {
-		for column := range s {
-			for _, name := range s[column].names() {
-				pair(column, index[name]...)
-			}
-		}
-	}
-	return places
 }
 
 // isRenumbered reports whether a field has another number in the same message, which makes it another field.

@@ -7,7 +7,10 @@ import "slices"
 // a long, a float a double, and a decimal wider. Like Extend, it limits the number and depth of the columns.
 func (s Schema) Merge(fields Schema, widen bool, reserved ...string) Schema {
 	known := s.leaves() - Typed(Binary).leaves()
-	m := merger{room: maxLeaves - known, widen: widen}
+	m := merger{room: maxLeaves - known, depth: maxDeclaredDepth, widen: widen}
+	if fields.leaves() > maxLeaves { // the first deep fields would leave no room for the others
+		m.depth = maxDepth
+	}
 	merged := m.members(s, fields, 0, reserved)
 	if known == 0 {
 		return slices.Concat(merged[len(s):], s)
@@ -17,6 +20,7 @@ func (s Schema) Merge(fields Schema, widen bool, reserved ...string) Schema {
 
 type merger struct {
 	room  int // for leaves
+	depth int // at which a container is JSON text
 	widen bool
 }
 
@@ -24,11 +28,14 @@ func (m *merger) members(known, fields Schema, depth int, reserved []string) Sch
 	schema, used := slices.Clone(known), namesIn(known, nil)
 	for i, at := range known.match(fields) {
 		if field := fields[i]; at >= 0 {
-			schema[at] = m.grow(schema[at], field, depth)
+			closest := known.closest(at, &field)
+			schema[closest] = m.grow(schema[closest], field, depth)
 			used.identify(&schema[at], &field, &known[at])
+			schema[at].Origins = fields.neededOrigins(i, known[at].Origins)
 		} else if len(field.Field) <= maxNameBytes && m.admit(&field, depth) {
 			field.Field = schema.unusedField(field.Field)
 			used.identify(&field, &fields[i], nil)
+			field.Origins, field.history = fields.neededOrigins(i, nil), nameHistory{}
 			schema = append(schema, field)
 		}
 	}
@@ -57,7 +64,7 @@ func (m *merger) grow(column, field Column, depth int) Column {
 
 // admit fits a new column into the limits, and reports whether anything is left of it.
 func (m *merger) admit(column *Column, depth int) bool {
-	if depth >= maxDepth && len(column.Children) > 0 {
+	if depth >= m.depth && len(column.Children) > 0 {
 		column.Type, column.Children = JSON, nil
 	}
 	switch column.Type {

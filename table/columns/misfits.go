@@ -100,6 +100,9 @@ func (r *Rows) TakeMisfits() (list []Misfit) {
 
 // missColumn records a value that does not fit its column.
 func (r *Rows) missColumn(column *node, value []byte) {
+	if r.needs != nil {
+		r.needs.add(column, bytes.TrimSpace(value))
+	}
 	count := r.misfits[misfitPlace{column: column}]
 	if count == nil {
 		count = &Misfit{Field: column.path, Type: column.kind, Fits: column.kind}

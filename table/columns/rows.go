@@ -66,6 +66,8 @@ type Rows struct {
 	partial bool   // the column has only a part of the value just read, so "other" needs all of it
 	misses  []miss // of the present record
 	misfits map[misfitPlace]*Misfit
+	needs   Needs    // nil unless they are collected
+	stored  [][]Cell // in a Repair, the row's cells by leaf
 
 	declared *Column // of the last JSON value
 

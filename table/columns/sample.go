@@ -6,8 +6,10 @@ import (
 )
 
 const (
-	// maxDepth is how deep columns nest. What lies deeper is most likely a recursive type, and stays JSON text.
+	// maxDepth is how deep inferred columns nest. What lies deeper is most likely a recursive type, and stays JSON text.
 	maxDepth = 8
+	// maxDeclaredDepth applies to a schema, which shows where it is recursive. It keeps definition levels within 7 bits.
+	maxDeclaredDepth = 32
 	// maxShapes bounds the memory of a sample, and maxMembers the share of one object whose names are data.
 	maxShapes  = 50_000
 	maxMembers = 2 * maxLeaves

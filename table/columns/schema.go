@@ -77,14 +77,26 @@ type Column struct {
 	NotNull bool `json:"not_null,omitempty"`
 	// Unbound marks a column that a table's owner has created, until a field is found for it. See Schema.Bind.
 	Unbound bool `json:"unbound,omitempty"`
+	// Owned marks a column that a table's owner has created. It is never replaced, and only follows schemas.
+	Owned bool `json:"owned,omitempty"`
+	// Mixed marks a column whose field has had several declared types. It takes each scalar that converts exactly.
+	Mixed bool `json:"mixed,omitempty"`
+	// Former is the column with another id and type that this one has replaced. Older files may still have it.
+	Former *Column `json:"former,omitempty"`
 
 	// Aliases are the names that schemas have had for the field, the newest first. Without them, that is Field.
 	Aliases []string `json:"aliases,omitempty"`
 	// Numbers has the field's number in Protobuf, by the full name of its message.
 	Numbers map[string]int32 `json:"numbers,omitempty"`
+	// Origins identify an Avro field in each schema that has it. A column keeps them only if a name is not enough.
+	Origins []uint64 `json:"origins,omitempty"`
+
+	history nameHistory
+	doubt   doubt // in a Repair
 }
 
-// Schema is the columns of a table, in order.
+// Schema is the columns of a table, in order. A field has several columns if its values have outgrown one that could
+// not be replaced. Each takes the values that fit, and the last one stands for the field.
 type Schema []Column
 
 // Raw is the schema that keeps values as they are. The types are String or Binary.
@@ -189,7 +201,7 @@ func (s Schema) checkFields(depth int) error {
 	names := map[string]bool{}
 	for _, c := range s {
 		isPart := depth == 0 && c.Holds != ""
-		if names[c.Name] || !isPart && (!c.isValid() || c.Required || c.Holds != "" || depth > maxDepth) {
+		if names[c.Name] || !isPart && (!c.isValid() || c.Required || c.Holds != "" || depth > maxDeclaredDepth) {
 			return fmt.Errorf("column %q of type %q is not an export column", c.Name, c.Type)
 		}
 		if names[c.Name] = true; isPart {

@@ -28,30 +28,37 @@ type Member struct {
 	Name    string
 	Aliases []string         // its former names
 	Numbers map[string]int32 // as in Column
+	Origins []uint64         // as in Column
 	Type    *SourceType
 }
 
 // Fields returns the members of a struct for Unite and Merge.
-func (t *SourceType) Fields() Schema { return t.column(nil, new(maxSourceFields)).Children }
+func (t *SourceType) Fields() Schema {
+	room := maxSourceFields
+	if fields := t.column(nil, &room, maxDeclaredDepth).Children; room > 0 {
+		return fields
+	}
+	return t.column(nil, new(maxSourceFields), maxDepth).Children
+}
 
-func (t *SourceType) column(parents []*SourceType, room *int) Column {
+func (t *SourceType) column(parents []*SourceType, room *int, depth int) Column {
 	switch {
 	case t.Type == Decimal:
 		return DecimalOf(t.Precision-t.Scale, t.Scale)
 	case t.Type != Struct && t.Element == nil:
 		return Column{Type: cmp.Or(t.Type, JSON), Short: t.Short}
-	case *room <= 0 || len(parents) > maxDepth || slices.Contains(parents, t):
+	case *room <= 0 || len(parents) > depth || slices.Contains(parents, t):
 		return Column{Type: JSON}
 	case t.Type == List:
-		return ListOf(t.Element.column(append(parents, t), room))
+		return ListOf(t.Element.column(append(parents, t), room, depth))
 	case t.Type == Map:
-		return MapOf(t.Element.column(append(parents, t), room))
+		return MapOf(t.Element.column(append(parents, t), room, depth))
 	}
 	column := Column{Type: JSON} // Parquet has no empty struct
 	for _, member := range t.Members {
 		if *room--; member.Type.Type != "" {
 			column.Type = Struct
-			column.Children = append(column.Children, member.identify(member.Type.column(append(parents, t), room)))
+			column.Children = append(column.Children, member.identify(member.Type.column(append(parents, t), room, depth)))
 		}
 	}
 	column.Children = Unite(nil, column.Children) // which drops aliases that are the names of other members
@@ -60,7 +67,7 @@ func (t *SourceType) column(parents []*SourceType, room *int) Column {
 
 // identify gives a column the names and the number of the member.
 func (m Member) identify(column Column) Column {
-	if column.Field, column.Numbers = m.Name, m.Numbers; len(m.Aliases) > 0 {
+	if column.Field, column.Numbers, column.Origins = m.Name, m.Numbers, slices.Clip(m.Origins); len(m.Aliases) > 0 {
 		column.Aliases = append([]string{m.Name}, m.Aliases...)
 	}
 	return column

@@ -16,7 +16,7 @@ type binding struct {
 type directCopy struct{ number, bytes *SourceType }
 
 func directCopyOf(source *SourceType, n *node) (direct directCopy) {
-	if n == nil || source.Type != n.kind {
+	if n == nil || source.Type != n.kind || n.earlier != nil {
 		return direct
 	}
 	switch n.kind {
@@ -51,7 +51,7 @@ func (n *node) bind(source *SourceType) *binding {
 		b.leads = append(b.leads, appendName(nil, name))
 	}
 	for i, child := range n.children {
-		if !filled[i] {
+		if !filled[n.byField[n.schema[i].Field]] {
 			b.absent = append(b.absent, child)
 		}
 	}
@@ -92,6 +92,9 @@ func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
 		case nil:
 			if child != nil {
 				r.fill(child, null)
+				for _, earlier := range child.earlier {
+					r.fill(earlier, null)
+				}
 			}
 		case b.direct[i].number:
 			r.put(child.first, Cell{Bits: d.Bits, Repetition: repetition, Definition: child.definition})
@@ -118,7 +121,14 @@ func (r *Rows) treeMember(t *Tree, at int, n *node, i int, repetition, separator
 		r.other = append(append(r.other, separator), lead...)
 	}
 	named := len(r.other)
-	inColumn := child != nil && r.treeValue(t, at, child, repetition)
+	var inColumn bool
+	switch {
+	case child == nil:
+	case child.earlier == nil:
+		inColumn = r.treeValue(t, at, child, repetition)
+	default:
+		inColumn = r.share(child, repetition, func(column *node) bool { return r.treeValue(t, at, column, repetition) })
+	}
 	if inColumn && !r.partial {
 		if leftOver = len(r.other) > named; !leftOver {
 			r.other = r.other[:before]
@@ -141,6 +151,9 @@ func (r *Rows) treeValue(t *Tree, at int, n *node, repetition uint8) bool {
 	switch source := t.Data[at].Type; {
 	case len(n.children) == 0:
 		bits, fits := r.treeScalar(t, at, n)
+		if !fits && n.mixed {
+			bits, fits = r.convertDatum(t, at, n)
+		}
 		if fits {
 			r.put(n.first, Cell{Bits: bits, Repetition: repetition, Definition: n.definition})
 		}

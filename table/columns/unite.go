@@ -18,9 +18,11 @@ func Unite(older, newer Schema) Schema {
 			both := uniteTypes(older[at], field)
 			used.identify(&both, &field, &older[at])
 			both.Field = both.names()[0]
+			both.continueHistory(&older[at], &field)
 			older[at] = both
 		} else if len(older) < maxSourceFields {
 			used.identify(&field, &newer[i], nil)
+			field.history.reuses = older.hasRetired(field.Field)
 			older = append(older, field)
 		}
 	}

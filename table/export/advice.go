@@ -56,7 +56,13 @@ func Advise(table *iceberg.Table) []string {
 	if layout.Tolerates(misfits) {
 		return nil
 	}
-	return append(layout.Explain(misfits, true), fmt.Sprintf("or accept them with --max-misfits %d", CountMisfits(misfits)))
+	lines := layout.Explain(misfits, true)
+	if s := table.Current(); s != nil && valuesIn(misfits) > 0 {
+		if size, _ := strconv.ParseInt(s.Summary["total-files-size"], 10, 64); size > layout.rewriteBytes() {
+			lines = append(lines, fmt.Sprintf("a repair of this table may need --rewrite-max-bytes %d", 2*size))
+		}
+	}
+	return append(lines, fmt.Sprintf("or accept them with --max-misfits %d", CountMisfits(misfits)))
 }
 
 func describeMisfit(m columns.Misfit) string {

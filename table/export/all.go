@@ -78,15 +78,16 @@ func (e *Export) note(format string, args ...any) {
 }
 
 // All finishes the plan that an earlier run has left, if there is one, and then one of its own. The request needs no
-// offsets. It then maintains a table: after each commit, and otherwise once an hour.
+// offsets. It then repairs a table, and maintains it: after each commit, and otherwise once an hour.
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
 	if e.Table != nil { // its claim starts with a plan: until then it may have no location
-		if err = e.all(ctx, topic, request, &result); err == nil && result.Commits > 0 {
-			err = e.Maintain(ctx, result.Layout)
-		} else if err == nil {
-			err = e.maintainIdle(ctx, result.Layout)
+		if err = e.all(ctx, topic, request, &result); err != nil {
+			return result, err
 		}
-		return result, err
+		if err = e.repair(ctx, &result); result.Commits > 0 {
+			return result, errors.Join(err, e.Maintain(ctx, result.Layout))
+		}
+		return result, errors.Join(err, e.maintainIdle(ctx, result.Layout))
 	}
 	err = e.Ledger.Alone(ctx, e.Runner, e.IsDead, func() error { return e.all(ctx, topic, request, &result) })
 	return result, err
@@ -184,6 +185,9 @@ func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *
 	if err == nil && last != nil {
 		err = e.accept(last, request)
 	}
+	if err == nil {
+		err = e.convertRolledBack(ctx, last)
+	}
 	if err != nil {
 		return nil, false, err
 	}
@@ -238,6 +242,10 @@ func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Req
 		e.note("--types: no sampled record has the field %s; its column is null unless other records have it", field)
 	}
 	e.noteColumns(last, plan)
+	if err := e.followSample(ctx, plan); err != nil {
+		topic.Release()
+		return nil, err
+	}
 	err = e.Destination().Begin(ctx, plan, topic.Pin())
 	if errors.Is(err, ErrBusy) || err != nil && plan.Table != nil && plan.Table.UUID == "" { // else it may be recorded
 		topic.Release()

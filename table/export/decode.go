@@ -42,6 +42,8 @@ func (p *Plan) typedOptions() typed.Options {
 // sampled is what the sample of a plan shows.
 type sampled struct {
 	columns.Sample
+	sampledTypes
+	glances    []glance
 	key, value columns.Type
 	fields     columns.Schema // of the records' own schemas
 	decoded    bool           // a value
@@ -49,7 +51,7 @@ type sampled struct {
 }
 
 func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sampled, error) {
-	s := &sampled{}
+	s := &sampled{glances: glances}
 	schemas, err := e.schemas(ctx, p.Layout)
 	if err != nil {
 		return nil, err
@@ -85,6 +87,7 @@ func (s *sampled) decode(glances []glance, decoder upsert.Decoder, see func(*con
 			}
 			if s.reason = cmp.Or(s.reason, reason); reason == nil {
 				s.decoded = s.decoded || g.records[i].Value != nil
+				s.seeType(&event.Record)
 				see(event)
 			}
 		}

@@ -23,7 +23,7 @@ func ownerColumns(fields []iceberg.Field) (columns.Schema, error) {
 func markOwned(schema columns.Schema) {
 	for i := range schema {
 		c := &schema[i]
-		if c.Required, c.NotNull, c.Unbound = false, c.Required, true; c.Type == columns.Map {
+		if c.Required, c.NotNull, c.Unbound, c.Owned = false, c.Required, true, true; c.Type == columns.Map {
 			markOwned(c.Children[1:]) // an entry always has a key
 		} else {
 			markOwned(c.Children)

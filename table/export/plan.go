@@ -50,6 +50,8 @@ type Plan struct {
 	Waiting []Range `json:"-"`
 	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
 	Unseen []string `json:"-"`
+
+	seen *sampled // until it is begun
 }
 
 // Split is the work of one task: one large range, or small ones of several partitions.

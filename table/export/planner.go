@@ -86,6 +86,7 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err := e.checkRequired(ctx, last, plan, glances); err != nil {
 		return nil, err
 	}
+	plan.seen = seen
 	var sized [][]Range
 	window := limit.Window[Range]{Items: objectstore.MaxRequests}
 	for objects, err := range limit.Ordered(ctx, window, limit.Each(ranges), e.Source.Objects) {
@@ -109,6 +110,13 @@ func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, 
 	}
 	if last.Table = new(TablePlan); e.Table.loaded != nil {
 		err = e.Table.readPartitioning(last)
+	}
+	switch {
+	case last.Layout.Schema == SchemaRaw || last.Layout.TypeChanges != "":
+	case e.Table.loaded != nil: // it is not firn's own
+		last.Layout.TypeChanges = TypesAdd
+	default:
+		last.Layout.TypeChanges = TypesRewrite
 	}
 	return last, err
 }

@@ -34,6 +34,9 @@ type Table struct {
 
 	maintained time.Time // when maintenance last started
 	newDay     bool      // a commit since then was the first of its day
+
+	converted int64      // a snapshot without files of replaced columns
+	repaired  repairMark // after the last repair
 }
 
 // TablePlan is the part of a plan that only an Iceberg table needs.
@@ -221,6 +224,8 @@ func checkFit(table *iceberg.Table, plan *Plan) error {
 		return fmt.Errorf("%w: it was dropped and recreated", errStale)
 	case wasCommitted(table, plan.ID): // expiry is about to delete its files
 		return fmt.Errorf("%w: it was rolled back", errStale)
+	case hasReplacedColumn(table, plan):
+		return fmt.Errorf("%w: a column has changed its type", errStale)
 	case table.DefaultSpecID != plan.Table.SpecID:
 		return errRepartitioned
 	}

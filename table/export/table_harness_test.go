@@ -244,7 +244,7 @@ type hooked struct {
 }
 
 func (h hooked) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (table *iceberg.Table, err error) {
-	if commit.Updates[0].Action != iceberg.AddSnapshot {
+	if !slices.ContainsFunc(commit.Updates, func(u iceberg.TableUpdate) bool { return u.Action == iceberg.AddSnapshot }) {
 		return h.Catalog.Commit(ctx, base, commit)
 	}
 	err = h.around(func() error {

@@ -50,7 +50,8 @@ func matchColumns(schema columns.Schema, fields []iceberg.Field, fixed bool) (ma
 				continue
 			}
 			theirs[0].Field, theirs[0].Aliases, theirs[0].Numbers = c.Field, c.Aliases, c.Numbers
-			theirs[0].Unbound = c.Unbound
+			theirs[0].Unbound, theirs[0].Origins, theirs[0].Mixed = c.Unbound, c.Origins, c.Mixed
+			theirs[0].Owned = c.Owned || fields[at].ID != c.ID
 			c = theirs[0]
 		}
 		matched = append(matched, c)

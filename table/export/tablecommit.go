@@ -63,6 +63,7 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		}
 		totals = &counted
 		plan.describe(change, counted)
+		addMisfits(change, table, counted.Misfits)
 		moveStart(change, table, counted.Gaps)
 		if len(plan.Table.Diverged) > 0 {
 			change.Properties[keyLostEnd] = lostEnds(table, plan.Table.Diverged).String()
@@ -108,7 +109,8 @@ func (t *Table) checkOpen(ctx context.Context, plan *Plan) (done bool, err error
 // describe adds the plan's position and options to its change.
 func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 	next := position{p.ID, p.Number, p.Partitions, p.TopicID, p.Table.PlannedMs, p.Table.Next}
-	change.Summary, change.Properties = next.summary(p.Table.From), p.options()
+	change.Summary = overlay(change.Summary, next.summary(p.Table.From))
+	change.Properties = overlay(change.Properties, p.options())
 	for key, value := range next.values() {
 		change.Properties[key] = value
 	}
@@ -118,6 +120,9 @@ func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 	change.Summary[keyFrom] = p.Table.From.String()
 	if p.Table.Previous == "" {
 		change.Properties[keyStart] = p.Table.From.String()
+		if p.Layout.followsValues() { // its misfits are counted from the start
+			change.Properties[keyRepaired] = repairMark{}.String()
+		}
 	}
 	for key, value := range map[string]string{
 		keyPrevious: p.Table.Previous, keyDead: strconv.FormatInt(totals.Dead, 10), keyGaps: rangesText(totals.Gaps),

@@ -18,6 +18,8 @@ type Change struct {
 	Add []DataFile
 	// Remove has live files, of which only Path and Content count.
 	Remove []DataFile
+	// Schema becomes the current one in the same commit, unless it is nil. See Table.Replace.
+	Schema *Schema
 	// Rewrite declares that the table's rows stay the same, so that incremental readers skip the snapshot.
 	Rewrite bool
 	// MergeManifests has the paths of manifests whose entries are to be combined.

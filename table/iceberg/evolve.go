@@ -96,9 +96,7 @@ func (m *Metadata) evolve(wanted []Field) ([]TableUpdate, error) {
 	if schema.Fields, err = e.mergeStruct("", schema.Fields, wanted); err != nil || !e.changed {
 		return nil, err
 	}
-	for _, other := range m.Schemas {
-		schema.ID = max(schema.ID, other.ID+1)
-	}
+	schema.ID = m.nextSchemaID()
 	return []TableUpdate{
 		{Action: AddSchema, Schema: &schema, LastColumnID: e.lastID},
 		{Action: SetCurrentSchema, SchemaID: new(lastAdded)},

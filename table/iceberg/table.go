@@ -123,12 +123,13 @@ func Update(ctx context.Context, catalog Catalog, decide func(*Table) (*Change, 
 		if change == nil || err != nil {
 			return nil, err
 		}
-		d := t.newDraft()
+		d := t.withSchema(change.Schema).newDraft()
 		commit, err := d.write(ctx, change)
 		if err != nil {
 			_ = t.Storage.Delete(ctx, d.written...) // no catalog has seen them
 			return nil, err
 		}
+		t.setSchema(&commit, change.Schema)
 		sent = append(sent, d)
 		return &commit, nil
 	})

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -40,6 +41,7 @@ func (l levels) enter(source *parquet.Column, required bool) levels {
 type leaf struct {
 	column      *columns.Column
 	source      *parquet.Column // nil if every row is null, or with a fault
+	former      *columns.Column // that of the source, if column has replaced it
 	fault       error
 	missing     bool
 	repeated    bool
@@ -54,6 +56,16 @@ type leaf struct {
 	buffer, ahead []parquet.Value
 }
 
+// sourceOf returns the file's column for a child of a group, or for one that the child has replaced, or nil.
+func sourceOf(group *parquet.Column, column *columns.Column) *parquet.Column {
+	for ; column != nil; column = column.Former {
+		if source := childByID(group, column.ID); source != nil {
+			return source
+		}
+	}
+	return nil
+}
+
 func childByID(group *parquet.Column, id int) *parquet.Column {
 	if i := slices.IndexFunc(group.Columns(), func(c *parquet.Column) bool { return c.ID() == id }); i >= 0 {
 		return group.Columns()[i]
@@ -63,6 +75,10 @@ func childByID(group *parquet.Column, id int) *parquet.Column {
 
 // bind adds the leaves of a column. The source is nil if the file lacks it.
 func (r *Reader) bind(column *columns.Column, source *parquet.Column, at levels) {
+	former := column.Former
+	for former != nil && (source == nil || former.ID != source.ID()) {
+		former = former.Former
+	}
 	switch {
 	case source == nil && column.Required:
 		r.bindAll(column, leaf{fault: fmt.Errorf("it lacks the required column %s", column.Name)})
@@ -72,16 +88,16 @@ func (r *Reader) bind(column *columns.Column, source *parquet.Column, at levels)
 			l.source, l.repetition = l.source.Columns()[0], at.parent.MaxRepetitionLevel()
 		}
 		r.bindAll(column, l)
-	case !holds(column, source):
+	case !holds(cmp.Or(former, column), source):
 		r.bindAll(column, leaf{fault: fmt.Errorf("its column %s cannot be read as %s", source.Name(), column.Type)})
 	case source.Leaf():
 		r.bindAll(column, leaf{
 			source: source, definitions: at.enter(source, column.Required).definitions,
-			repetition: source.MaxRepetitionLevel(),
+			repetition: source.MaxRepetitionLevel(), former: former,
 		})
 	case column.Type == columns.Struct:
 		for i := range column.Children {
-			r.bind(&column.Children[i], childByID(source, column.Children[i].ID), at.enter(source, column.Required))
+			r.bind(&column.Children[i], sourceOf(source, &column.Children[i]), at.enter(source, column.Required))
 		}
 	default:
 		entries := source.Columns()[0]
@@ -167,18 +183,22 @@ func (l *leaf) close() {
 }
 
 // put adds a value of the source as a cell.
-func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value) {
+func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value, converter *columns.Converter) error {
 	if value.RepetitionLevel() > l.repetition {
-		return
+		return nil
 	}
 	c := columns.Cell{
 		Repetition: uint8(value.RepetitionLevel()),
 		Definition: l.definitions[min(value.DefinitionLevel(), len(l.definitions)-1)],
 	}
-	switch kind := l.column.Type; {
+	stored := l.column
+	if l.former != nil {
+		stored = l.former
+	}
+	switch kind := stored.Type; {
 	case l.missing || value.IsNull():
 	case kind == columns.Decimal:
-		c.Bits = decimalBits(rows, value, l.column.Precision)
+		c.Bits = decimalBits(rows, value, stored.Precision)
 	case value.Kind() == parquet.ByteArray || kind == columns.UUID:
 		c.Bits = rows.Keep(value.ByteArray())
 	case kind == columns.Float:
@@ -192,7 +212,14 @@ func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value) {
 	case value.Boolean():
 		c.Bits = 1
 	}
+	if l.former != nil && !value.IsNull() {
+		var fits bool
+		if c.Bits, fits = converter.Convert(rows, c.Bits, l.former, l.column); !fits {
+			return fmt.Errorf("column %s: %w", l.column.Name, ErrInexact)
+		}
+	}
 	rows.Put(index, c)
+	return nil
 }
 
 func integer(value parquet.Value) int64 {

@@ -27,6 +27,8 @@ type Reader struct {
 	object object
 	file   *parquet.File
 	leaves []leaf
+
+	converter columns.Converter
 }
 
 // object is a file in a bucket. It keeps the first error, which the library may report as the end of a column.
@@ -87,7 +89,7 @@ func open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile,
 		return nil, errors.New("it has no field ids: rewrite it with the engine that added it")
 	}
 	for i := range schema {
-		r.bind(&schema[i], childByID(r.file.Root(), schema[i].ID), levels{definitions: []uint8{0}})
+		r.bind(&schema[i], sourceOf(r.file.Root(), &schema[i]), levels{definitions: []uint8{0}})
 	}
 	return r, nil
 }
@@ -155,7 +157,9 @@ func (r *Reader) Read(row int64, first, end int, rows *columns.Rows) (err error)
 			return err
 		}
 		for more := true; more; {
-			l.put(rows, index, l.ahead[0])
+			if err := l.put(rows, index, l.ahead[0], &r.converter); err != nil {
+				return err
+			}
 			if more, err = r.step(l); err != nil {
 				return err
 			}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/columns"
-	"github.com/firnlog/firn/table/datafile"
 	"github.com/firnlog/firn/table/iceberg"
 )
 
@@ -26,9 +25,15 @@ const (
 func (r Rewriter) Rewrite(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile,
 ) ([]iceberg.DataFile, error) {
-	return r.Without(ctx, table, data, func(ctx context.Context, file *iceberg.DataFile) (*Positions, error) {
+	return r.Without(ctx, table, data, deletedBy(table, deletes))
+}
+
+type omitFunc = func(context.Context, *iceberg.DataFile) (*Positions, error)
+
+func deletedBy(table *iceberg.Table, deletes map[string][]iceberg.DataFile) omitFunc {
+	return func(ctx context.Context, file *iceberg.DataFile) (*Positions, error) {
 		return Deleted(ctx, table.Storage, file, deletes[file.Path])
-	})
+	}
 }
 
 // Without is Rewrite with a function that returns the rows to omit from each file. It is called concurrently.
@@ -42,27 +47,22 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 	if err != nil {
 		return nil, err
 	}
+	if r.Repair != nil {
+		schema = schema.WithFields(r.Repair.Columns)
+	}
 	w, err := r.NewWriter(table.Storage, schema)
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
-	prepare := func(ctx context.Context, file iceberg.DataFile) (in input, err error) {
-		if in.omitted, err = omit(ctx, &file); err == nil {
-			in.Reader, err = open(ctx, table.Storage, &file, schema, openBytes/4)
+	err = eachInput(ctx, table, data, schema, omit, func(in input) error {
+		if r.Repair != nil {
+			return r.Repair.copy(ctx, w, schema, in)
 		}
-		return in, err
-	}
-	window := limit.Window[iceberg.DataFile]{
-		Items: openFiles, Bytes: openBytes, Size: func(f iceberg.DataFile) int64 { return f.Size },
-	}
-	for in, err := range limit.Ordered(ctx, window, limit.Each(data), prepare) {
-		if err == nil {
-			err = w.copy(ctx, in)
-		}
-		if err != nil {
-			return nil, err
-		}
+		return w.copy(ctx, in)
+	})
+	if err != nil {
+		return nil, err
 	}
 	files, err := w.Finish(ctx)
 	for i := range files {
@@ -73,7 +73,7 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 
 // columnsLike returns the table's columns, with bounds and dictionaries for the strings that have them in the files.
 func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile) (columns.Schema, error) {
-	schema, err := datafile.Columns(table.Schema().Fields)
+	schema, err := columnsOf(table)
 	if err != nil {
 		return nil, err
 	}
@@ -101,21 +101,57 @@ func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataF
 // input is an open file of a rewrite. It holds no pages before its first row is read.
 type input struct {
 	*Reader
+	listed  iceberg.DataFile
 	omitted *Positions
 }
 
-func (w *Writer) copy(ctx context.Context, r input) error {
-	defer r.Close()
-	for row := range r.file.NumRows() {
-		if r.omitted.Has(row) {
-			continue
+// eachInput visits some files in their order, and opens the next ones meanwhile.
+func eachInput(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile, schema columns.Schema,
+	omit omitFunc, visit func(input) error,
+) error {
+	prepare := func(ctx context.Context, file iceberg.DataFile) (in input, err error) {
+		in.listed = file
+		if in.omitted, err = omit(ctx, &file); err == nil {
+			in.Reader, err = open(ctx, table.Storage, &file, schema, openBytes/4)
 		}
-		if err := r.Read(row, 0, len(r.leaves), w.Rows); err != nil {
-			return err
+		return in, err
+	}
+	window := limit.Window[iceberg.DataFile]{
+		Items: openFiles, Bytes: openBytes, Size: func(f iceberg.DataFile) int64 { return f.Size },
+	}
+	for in, err := range limit.Ordered(ctx, window, limit.Each(data), prepare) {
+		if err == nil {
+			err = visit(in)
+			in.Close()
 		}
-		if err := w.EndRow(ctx); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// eachRow visits the rows that are not omitted.
+func (in input) eachRow(ctx context.Context, visit func(row int64) error) error {
+	for row := range in.file.NumRows() {
+		if row%lotRows == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if in.omitted.Has(row) {
+			continue
+		}
+		if err := visit(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *Writer) copy(ctx context.Context, in input) error {
+	return in.eachRow(ctx, func(row int64) error {
+		if err := in.Read(row, 0, len(in.leaves), w.Rows); err != nil {
+			return err
+		}
+		return w.EndRow(ctx)
+	})
 }

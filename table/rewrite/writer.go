@@ -24,7 +24,8 @@ type Rewriter struct {
 	FS          vfs.FS
 	Scratch     string // a directory of FS with room for one file
 	Compression string
-	Prefix      string // of file names, which continue with a random UUID
+	Prefix      string  // of file names, which continue with a random UUID
+	Repair      *Repair // nil if rewritten rows keep their column "other"
 }
 
 // Writer writes rows into new files of a table. It is not for concurrent use.

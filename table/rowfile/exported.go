@@ -50,6 +50,7 @@ func findExportedColumns(root *node, file *parquet.File) (*exportedColumns, erro
 			fields.children = append(fields.children, n)
 		}
 	}
+	fields.joinFields()
 	e := &exportedColumns{
 		key: parts[columns.Key], partition: parts[columns.Partition], offset: parts[columns.Offset],
 		timestamp: parts[columns.Time], headers: parts[columns.Headers], value: parts[columns.Value],
@@ -90,6 +91,40 @@ func restoreField(n *node, column columns.Column) {
 	for i, child := range column.Children {
 		restoreField(children[i], child)
 	}
+	if column.Type == columns.Struct {
+		n.joinFields()
+	}
+}
+
+// joinFields leaves one child for each field that has several columns.
+func (n *node) joinFields() {
+	all := n.children
+	n.children = nil
+	for _, child := range all {
+		if first := n.child(child.name); first != nil {
+			first.others = append(first.others, child)
+		} else {
+			n.children = append(n.children, child)
+		}
+	}
+}
+
+// appendBest appends a member from the last of its columns that lacks the fewest parts, unless all are null.
+func (n *node) appendBest(dst []byte, row leaves) []byte {
+	var best []byte
+	null := []byte("null")
+	for _, column := range append([]*node{n}, n.others...) {
+		if column.skipIfAbsent(row) {
+			continue
+		}
+		if value := column.append(nil, row); best == nil || bytes.Count(value, null) <= bytes.Count(best, null) {
+			best = value
+		}
+	}
+	if best == nil {
+		return dst
+	}
+	return append(append(append(dst, n.label...), best...), ',')
 }
 
 func (n *node) first(row leaves) parquet.Value { return row[n.firstLeaf][0] }

@@ -25,6 +25,7 @@ type node struct {
 	entry              bool           // of a map: key and value
 	sparse             bool           // children that are null are left out
 	variant            *variantColumn // nil unless it is a VARIANT column, or an element or a field within one
+	others             []*node        // later columns of the same exported field
 
 	scalar   // of a leaf
 	hasBytes bool
@@ -140,7 +141,9 @@ func (n *node) appendOne(dst []byte, row leaves) []byte {
 	}
 	dst = append(dst, '{')
 	for _, child := range n.children {
-		if !n.sparse || !child.skipIfAbsent(row) {
+		if len(child.others) > 0 {
+			dst = child.appendBest(dst, row)
+		} else if !n.sparse || !child.skipIfAbsent(row) {
 			dst = append(child.append(append(dst, child.label...), row), ',')
 		}
 	}

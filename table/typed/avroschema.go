@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"strings"
 	"time"
@@ -48,11 +49,15 @@ type avroCompiler struct {
 	named  map[string]*avroType
 	names  map[*avroType]string
 	unions []*avroType
+	origin uint64 // of the last field
 	err    error
 }
 
-func compileAvro(root *avro.SchemaNode) (*avroType, error) {
-	c := avroCompiler{named: map[string]*avroType{}, names: map[*avroType]string{}}
+// compileAvro numbers the fields from a hash of the schema's identity, which gives their origins.
+func compileAvro(root *avro.SchemaNode, identity string) (*avroType, error) {
+	hash := fnv.New64a()
+	hash.Write([]byte(identity))
+	c := avroCompiler{named: map[string]*avroType{}, names: map[*avroType]string{}, origin: hash.Sum64()}
 	t := c.compile(root, "")
 	for _, union := range c.unions {
 		c.tagRecords(union)
@@ -140,8 +145,9 @@ func (c *avroCompiler) define(node *avro.SchemaNode) *avroType {
 		for i := range node.Fields {
 			field := &node.Fields[i]
 			t.children = append(t.children, c.compile(&field.Type, namespace))
+			c.origin++
 			t.source.Members = append(t.source.Members, columns.Member{
-				Name: field.Name, Aliases: field.Aliases, Type: t.children[i].declared,
+				Name: field.Name, Aliases: field.Aliases, Origins: []uint64{c.origin}, Type: t.children[i].declared,
 			})
 		}
 		t.size = costOf(t.source)

@@ -54,7 +54,7 @@ func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*
 		c.only, err = compileJSON(parsed.JSON())
 	default:
 		var t *avroType
-		t, err = compileAvro(parsed.Avro().Root())
+		t, err = compileAvro(parsed.Avro().Root(), c.identity)
 		c.only = newRoot(t.declared)
 		c.only.avro = t
 	}

@@ -1,0 +1,140 @@
+package columns
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+)
+
+// convert reads a JSON scalar into a column of another type, unless that would change its value.
+func (r *Rows) convert(n *node, value []byte) (bits uint64, fits bool) {
+	if len(value) == 0 || value[0] == '{' || value[0] == '[' || bytes.IndexByte(value, '\\') >= 0 {
+		return 0, false
+	}
+	switch text := bytes.Trim(value, `"`); {
+	case n.kind == JSON:
+		return r.keep(value), true
+	case n.kind == String:
+		return r.keep(text), true
+	case n.kind == LocalTimestamp:
+		return r.localTime(string(text) + "T00:00:00")
+	case n.utc:
+		return r.looseTimestamp(n, text)
+	case isNumber(text):
+		return r.convertNumber(n, text)
+	}
+	return 0, false
+}
+
+func isNumber(text []byte) bool {
+	return len(text) > 0 && beginsNumber(text[0]) && jsonscan.SkipNumber(text, 0) == len(text)
+}
+
+func (r *Rows) convertNumber(n *node, text []byte) (bits uint64, fits bool) {
+	isWhole := !bytes.ContainsAny(text, ".eE")
+	switch n.kind {
+	case Decimal:
+		return r.decimal(n, text)
+	case Int, Long:
+		value, fits := parseLong(text, isWhole)
+		return uint64(value), fits && (n.kind == Long || value == int64(int32(value)))
+	case Double:
+		f, fits := parseDouble(text, isWhole)
+		if fits && !isWhole { // the double must print with the same digits
+			given, _ := significand(text)
+			printed, _ := significand(strconv.AppendFloat(nil, f, 'e', -1, 64))
+			fits = bytes.Equal(given, printed)
+		}
+		return math.Float64bits(f), fits
+	}
+	return 0, false
+}
+
+// significand returns the digits of a number without leading and trailing zeros, and how many places precede the point.
+func significand(number []byte) (digits []byte, whole int) {
+	if at := bytes.IndexAny(number, "eE"); at >= 0 {
+		exponent, _ := strconv.ParseInt(string(number[at+1:]), 10, 16) // it saturates
+		number, whole = number[:at], int(exponent)
+	}
+	before, after, _ := bytes.Cut(bytes.TrimPrefix(number, []byte("-")), []byte("."))
+	digits = bytes.TrimLeft(append(bytes.Clone(before), after...), "0")
+	return bytes.TrimRight(digits, "0"), whole + len(digits) - len(after)
+}
+
+// looseTimestamp reads a declared timestamp that has a space or lower-case letters, or no zone and is then in UTC.
+func (r *Rows) looseTimestamp(n *node, text []byte) (bits uint64, fits bool) {
+	text = bytes.Replace(bytes.ToUpper(text), []byte(" "), []byte("T"), 1)
+	if bits, fits = r.fromText(text, n); fits {
+		return bits, true
+	}
+	return r.localTime(string(text))
+}
+
+// convertDatum is convert for a datum of a tree.
+func (r *Rows) convertDatum(t *Tree, at int, n *node) (bits uint64, fits bool) {
+	switch d := t.Data[at]; d.Type.Type {
+	case Binary, Struct, List, Map:
+		return 0, false
+	case Float:
+		r.name = appendPlainFloat(r.name[:0], float64(math.Float32frombits(uint32(d.Bits))), 32)
+	case Double:
+		r.name = appendPlainFloat(r.name[:0], math.Float64frombits(d.Bits), 64)
+	default:
+		r.name = t.AppendJSON(r.name[:0], at)
+	}
+	return r.convert(n, r.name)
+}
+
+// appendPlainFloat omits the exponent where PostgreSQL does for a double.
+func appendPlainFloat(dst []byte, f float64, size int) []byte {
+	if magnitude := math.Abs(f); 1e-4 <= magnitude && magnitude < 1e15 {
+		return strconv.AppendFloat(dst, f, 'f', -1, size)
+	}
+	return appendFloat(dst, f, size)
+}
+
+// Converter converts the cells of a replaced column. The zero value is ready.
+type Converter struct {
+	tree   Tree
+	source SourceType
+	target node
+}
+
+// Convert returns the Bits that a column has for those of one of its Former columns, and reports whether the value
+// stays the same. Bytes are in rows.
+func (c *Converter) Convert(rows *Rows, bits uint64, from, to *Column) (_ uint64, fits bool) {
+	if to.Former != from {
+		if bits, fits = c.Convert(rows, bits, from, to.Former); !fits {
+			return 0, false
+		}
+		from = to.Former
+	}
+	c.source = SourceType{Type: from.Type, Scale: from.Scale, Unit: time.Microsecond}
+	t := &c.tree
+	switch {
+	case from.Type == Date:
+		c.source.Unit = Day
+	case from.Type == Decimal && from.Precision <= LongPrecision:
+		t.Bytes = binary.BigEndian.AppendUint64(t.Bytes[:0], bits)
+		bits = Span(0, len(t.Bytes))
+	case from.hasBytes():
+		t.Bytes = append(t.Bytes[:0], rows.Bytes(Cell{Bits: bits})...)
+		bits = Span(0, len(t.Bytes))
+	}
+	t.Data = append(t.Data[:0], Datum{Type: &c.source, Bits: bits})
+	c.target.kind, c.target.precision, c.target.scale = to.Type, to.Precision, to.Scale
+	if bits, fits = rows.treeScalar(t, 0, &c.target); fits {
+		return bits, true
+	}
+	return rows.convertDatum(t, 0, &c.target)
+}
+
+// hasBytes reports whether the column's cells hold places of bytes.
+func (c *Column) hasBytes() bool {
+	return c.Type == String || c.Type == Binary || c.Type == JSON || c.Type == UUID ||
+		c.Type == Decimal && c.Precision > LongPrecision
+}

@@ -1,0 +1,170 @@
+package columns
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// maxShared bounds the columns of one field, so that it cannot use up those of the table.
+const maxShared = 8
+
+// Evidence is what some records show about the types that their columns need.
+type Evidence struct {
+	// Versions has the fields of each schema that the records were written with.
+	Versions []Schema
+	// Needs returns what the columns have rejected. It is only called if the declared types leave a doubt, or with
+	// ByValue.
+	Needs func() Needs
+	// ByValue lets numbers widen their column whatever their declared type.
+	ByValue bool
+	// Fixed has the fields whose type the user has chosen, as in Sample.Declare.
+	Fixed map[string]Type
+	// MayChange reports whether a column with an id can get the type that it has here.
+	MayChange func(column Column) bool
+}
+
+// Follow returns the schema with types that hold the values. A column gets a wider type if there is one and it may
+// change. Otherwise its field gets another column.
+func (s Schema) Follow(evidence Evidence, reserved ...string) Schema {
+	f := follower{Evidence: evidence, changed: map[string]bool{}}
+	f.limits = merger{room: maxLeaves - s.leaves() + Typed(Binary).leaves(), depth: maxDeclaredDepth}
+	s = s.Clone()
+	for _, fields := range evidence.Versions {
+		s = f.members(s, fields, spot{declared: true}, reserved)
+	}
+	if evidence.ByValue && len(f.Needs()) > 0 {
+		s = f.members(s, f.needed(Column{Type: Struct, Children: s}, "").Children, spot{}, reserved)
+	}
+	return s
+}
+
+type follower struct {
+	Evidence
+	limits  merger
+	changed map[string]bool // by path; what those columns have rejected is out of date
+}
+
+// spot is where a column meets a field.
+type spot struct {
+	path     string
+	depth    int
+	declared bool // the field is from a schema
+	shared   bool // it has several columns
+}
+
+// needed returns a column as a field, with the types that its rejected numbers need.
+func (f *follower) needed(column Column, path string) Column {
+	if need := f.Needs()[path]; need.Type != "" && column.Type.isNumeric() && !f.changed[path] &&
+		!column.Owned && !f.isFixed(path) {
+		need = widerNumber(&column, &need)
+		column.Type, column.Precision, column.Scale = need.Type, need.Precision, need.Scale
+	}
+	children := column.Children
+	column.Children = nil
+	for i, superseded := range children.superseded() {
+		if child := children[i]; column.Type != Struct {
+			column.Children = append(column.Children, f.needed(child, path+elementPath))
+		} else if child.Holds == "" && !superseded {
+			column.Children = append(column.Children, f.needed(child, joinPath(path, child.Field)))
+		}
+	}
+	return column
+}
+
+func (f *follower) isFixed(path string) bool {
+	for field := range f.Fixed {
+		if strings.ReplaceAll(field, elementPath, "") == strings.ReplaceAll(path, elementPath, "") {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *follower) hasRejected(path string) bool {
+	_, rejected := f.Needs()[path]
+	return rejected
+}
+
+// members modifies the columns of a struct.
+func (f *follower) members(schema, fields Schema, parent spot, reserved []string) Schema {
+	for i, last := range schema.match(fields) {
+		if last < 0 {
+			continue
+		}
+		at, known := parent, schema[last]
+		at.path, at.shared = joinPath(parent.path, known.Field), schema.indexOf(known.Field) != last
+		added := f.column(&schema[schema.closest(last, &fields[i])], &fields[i], at)
+		if added != nil && len(schema.columnsOf(known.Field)) < maxShared && f.limits.admit(added, at.depth) {
+			added.Field, added.Aliases, added.Numbers, added.Origins = known.Field, known.Aliases, known.Numbers, known.Origins
+			schema, f.changed[at.path] = append(schema, *added), true
+		}
+	}
+	giveNames(schema, reserved)
+	return schema
+}
+
+// column makes a column hold a field, or returns another one that does.
+func (f *follower) column(column, field *Column, at spot) (added *Column) {
+	switch at.depth++; {
+	case column.Type == JSON:
+	case !column.hasTypeOf(field):
+		return f.otherType(column, field, at)
+	case column.Type == Struct:
+		column.Children = f.members(column.Children, field.Children, at, nil)
+	case column.Type == List || column.Type == Map:
+		at.path += elementPath
+		if added = f.column(column.element(), field.element(), at); added != nil && column.Type == List {
+			return new(ListOf(*added))
+		} else if added != nil {
+			return new(MapOf(*added))
+		}
+	}
+	return nil
+}
+
+// otherType is column for two different types.
+func (f *follower) otherType(column, field *Column, at spot) (added *Column) {
+	own := &Column{
+		Type: field.Type, Precision: field.Precision, Scale: field.Scale, Short: field.Short,
+		Children: slices.Clone(field.Children),
+	}
+	both, found := wider(column, field)
+	switch {
+	case column.Owned && field.Type == String && column.Type.isParsed():
+		return nil
+	case !found:
+		if f.hasRejected(at.path) {
+			return own
+		}
+		return nil
+	case !both.hasTypeOf(column):
+		return f.widen(column, both, at)
+	case column.Type == Double && field.Type == Decimal && !column.Mixed, !column.Type.isNumeric():
+		column.Mixed, f.changed[at.path] = true, true
+	case column.mayLack(field) && !f.changed[at.path] && f.hasRejected(at.path):
+		return own
+	}
+	return nil
+}
+
+// isParsed reports whether a column of the type takes strings of a certain form.
+func (t Type) isParsed() bool {
+	return t == Decimal || t == UUID || t == Date || t == TimeOfDay || t == Timestamp || t == LocalTimestamp
+}
+
+// widen gives a column a wider type, or returns another one that has it.
+func (f *follower) widen(column *Column, both Column, at spot) (added *Column) {
+	if (column.Owned || at.shared || both.Type == JSON) && (!f.hasRejected(at.path) || f.changed[at.path]) {
+		return nil
+	}
+	both.Mixed = cmp.Or(column.Mixed, at.declared)
+	column.Mixed, f.changed[at.path] = both.Mixed, true
+	widened := *column
+	widened.Type, widened.Precision, widened.Scale = both.Type, both.Precision, both.Scale
+	if column.ID != 0 && !f.MayChange(widened) {
+		return &both
+	}
+	*column = widened
+	return nil
+}

@@ -1,0 +1,56 @@
+package columns
+
+import "slices"
+
+// maxOrigins is the number of schema versions that a plan reads.
+const maxOrigins = 1000
+
+// nameHistory is what Unite learns about an Avro field from the order of the versions.
+type nameHistory struct {
+	latest  string   // its name in the last version, if there were several
+	retired []string // its names before that: a later field with such a name is another field
+	reuses  bool     // it has a retired name of another field
+}
+
+// continueHistory sets the history of a field that is united from an older and a newer version.
+func (c *Column) continueHistory(older, newer *Column) {
+	c.history, c.Origins = older.history, older.Origins
+	if len(newer.Origins) == 0 || slices.Contains(older.Origins, newer.Origins[0]) {
+		return
+	}
+	h, name := &c.history, newer.names()[0]
+	if h.latest == "" {
+		h.latest = older.names()[0]
+	}
+	h.retired = slices.DeleteFunc(append(slices.Clone(h.retired), h.latest), func(old string) bool { return old == name })
+	h.latest, c.Origins = name, append(c.Origins, newer.Origins...)
+}
+
+func (s Schema) hasRetired(name string) bool {
+	for i := range s {
+		if slices.Contains(s[i].history.retired, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// neededOrigins returns those that the column of a field must keep, given those that it has.
+func (s Schema) neededOrigins(field int, kept []uint64) []uint64 {
+	needed := len(kept) > 0 || s[field].history.reuses
+	for _, name := range s[field].history.retired {
+		needed = needed || slices.ContainsFunc(s, func(other Column) bool {
+			return other.history.reuses && slices.Contains(other.names(), name)
+		})
+	}
+	if !needed {
+		return nil
+	}
+	kept = slices.Clone(kept)
+	for _, origin := range s[field].Origins {
+		if !slices.Contains(kept, origin) {
+			kept = append(kept, origin)
+		}
+	}
+	return kept[max(len(kept)-maxOrigins, 0):]
+}

@@ -1,0 +1,113 @@
+package columns
+
+import "slices"
+
+// noField is not UTF-8, so no value has it.
+const noField = "\xff"
+
+// superseded reports for each column whether a later one has its field.
+func (s Schema) superseded() []bool {
+	is, later := make([]bool, len(s)), map[string]bool{}
+	for i := len(s) - 1; i >= 0; i-- {
+		if c := &s[i]; c.Holds == "" && c.Name != "" { // the fields of Unite have no names yet, and are all different
+			is[i], later[c.Field] = later[c.Field], true
+		}
+	}
+	return is
+}
+
+// columnsOf returns the columns of a field.
+func (s Schema) columnsOf(field string) (list []*Column) {
+	for i := range s {
+		if s[i].Holds == "" && s[i].Field == field {
+			list = append(list, &s[i])
+		}
+	}
+	return list
+}
+
+// closest returns the column of a field that is most like it, given its last one.
+func (s Schema) closest(last int, field *Column) int {
+	best := last
+	for i := last - 1; i >= 0; i-- {
+		if s[i].Holds == "" && s[i].Field == s[last].Field && s[i].likeness(field) > s[best].likeness(field) {
+			best = i
+		}
+	}
+	return best
+}
+
+// likeness ranks a column for a field: with its type, wide enough, able to become so, or none of these.
+func (c *Column) likeness(field *Column) int {
+	switch both, found := wider(c, field); {
+	case c.Type == field.Type && (c.Type == List || c.Type == Map):
+		return 4 + c.element().likeness(field.element())
+	case c.hasTypeOf(field):
+		return 3
+	case found && both.hasTypeOf(c):
+		return 2
+	case found:
+		return 1
+	}
+	return 0
+}
+
+// element returns that of a list, or the value of a map.
+func (c *Column) element() *Column { return &c.Children[len(c.Children)-1] }
+
+// supersede makes a column stand for the field of an earlier one.
+func (n *node) supersede(earlier *node) {
+	n.earlier = append(slices.Clip(earlier.earlier), earlier)
+	earlier.earlier, earlier.lead = nil, noField
+}
+
+// share offers a value to all columns of a field. If an earlier one takes all of it, nothing is left over. Otherwise
+// the result is that of the last column.
+func (r *Rows) share(last *node, repetition uint8, read func(*node) bool) (taken bool) {
+	other, misses, needs := len(r.other), len(r.misses), r.needs
+	var rejected Needs
+	if needs != nil {
+		rejected = Needs{}
+	}
+	offer := func(n *node) {
+		if r.needs = rejected; read(n) {
+			taken = taken || !r.partial && len(r.other) == other
+		} else {
+			r.fill(n, Cell{Repetition: repetition, Definition: n.definition - 1})
+		}
+		r.other, r.misses, r.needs, r.partial = r.other[:other], r.misses[:misses], needs, false
+	}
+	for _, earlier := range last.earlier {
+		offer(earlier)
+	}
+	if taken {
+		offer(last)
+		return true
+	}
+	if taken = read(last); !taken || len(r.misses) > misses {
+		for path := range rejected {
+			if _, known := needs[path]; !known {
+				needs[path] = Column{}
+			}
+		}
+	}
+	return taken
+}
+
+// readShared is read for a field with several columns.
+func (r *Rows) readShared(last *node, repetition uint8, visit uint64) bool {
+	if last.earlier[0].visit == visit { // the object has the name twice
+		return false
+	}
+	for _, earlier := range last.earlier {
+		earlier.visit = visit
+	}
+	s, start := &r.scanner, r.scanner.at
+	taken := r.share(last, repetition, func(n *node) bool {
+		s.at = start
+		return r.read(n, repetition)
+	})
+	s.at = start
+	s.skip()
+	return taken
+}

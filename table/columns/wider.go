@@ -1,0 +1,123 @@
+package columns
+
+import (
+	"bytes"
+	"slices"
+)
+
+// The most digits of an int and a long.
+const intDigits, longDigits = 10, 19
+
+func (t Type) isNumeric() bool {
+	return t == Int || t == Long || t == Float || t == Double || t == Decimal
+}
+
+// isPrintable reports whether text shows a value of the type, and nothing is lost.
+func (t Type) isPrintable() bool {
+	return t.isNumeric() || t == Boolean || t == Date || t == TimeOfDay || t == Timestamp || t == LocalTimestamp
+}
+
+func (c *Column) hasTypeOf(other *Column) bool {
+	return c.Type == other.Type && c.Precision == other.Precision && c.Scale == other.Scale
+}
+
+func (c *Column) wholeDigits() int {
+	switch c.Type {
+	case Int:
+		return intDigits
+	case Long:
+		return longDigits
+	}
+	return c.Precision - c.Scale
+}
+
+// wider returns the type for the scalars of a column and a field, and reports whether there is one. It may not hold all
+// of them: a double lacks large longs, and a decimal has at most MaxPrecision digits.
+func wider(column, field *Column) (_ Column, found bool) {
+	are := func(a, b Type) bool {
+		return column.Type == a && field.Type == b || column.Type == b && field.Type == a
+	}
+	switch {
+	case column.Type.isNumeric() && field.Type.isNumeric():
+		return widerNumber(column, field), true
+	case column.Type == String && field.Type.isPrintable():
+		return Column{Type: String}, true
+	case column.Type.isPrintable() && (field.Type == String || field.Type == JSON):
+		return Column{Type: field.Type}, true
+	}
+	return Column{Type: LocalTimestamp}, are(Date, LocalTimestamp)
+}
+
+func widerNumber(a, b *Column) Column {
+	switch has := func(t Type) bool { return a.Type == t || b.Type == t }; {
+	case has(Float) || has(Double):
+		return Column{Type: Double}
+	case has(Decimal):
+		scale := max(a.Scale, b.Scale)
+		return DecimalOf(min(max(a.wholeDigits(), b.wholeDigits()), MaxPrecision-scale), scale)
+	}
+	return Column{Type: Long}
+}
+
+// mayLack reports whether a column that wider leaves unchanged may still lack values of a field.
+func (c *Column) mayLack(field *Column) bool {
+	return c.Type == Double && (field.Type == Long || field.Type == Decimal) ||
+		c.Type == Decimal && field.wholeDigits() > c.wholeDigits()
+}
+
+// Needs has an entry for the path of each column that has rejected a value. If those include numbers that a wider
+// numeric column would take, the entry has its type.
+type Needs map[string]Column
+
+// Collect has the rows add to needs from now on.
+func (r *Rows) Collect(needs Needs) { r.needs = needs }
+
+func (needs Needs) add(column *node, value []byte) {
+	need, more := needs[column.path], numberFor(column, value)
+	if need.Type == "" {
+		need = more
+	} else if more.Type != "" {
+		need = widerNumber(&need, &more)
+	}
+	needs[column.path] = need
+}
+
+// numberFor returns the type for a value that a numeric column has rejected. It is empty if there is none.
+func numberFor(column *node, value []byte) Column {
+	if column.kind == Decimal {
+		value = bytes.Trim(value, `"`)
+	}
+	if !column.kind.isNumeric() || !isNumber(value) {
+		return Column{}
+	}
+	if column.kind != Decimal {
+		if kind := typeOfValue(value); kind != JSON {
+			return Column{Type: kind}
+		}
+		return Column{}
+	}
+	digits, whole := significand(value)
+	if need := DecimalOf(max(whole, 1), len(digits)-whole); need.Type == Decimal {
+		return need
+	}
+	return Column{}
+}
+
+// MayOutgrow reports whether the sample may have numbers that need a wider column than the schema has.
+func (s *Sample) MayOutgrow(schema Schema) bool {
+	return s.root.mayOutgrow(&Column{Type: Struct, Children: schema})
+}
+
+func (s *shape) mayOutgrow(column *Column) bool {
+	switch {
+	case s == nil || column.Holds != "" || column.Type == Double:
+		return false
+	case column.Type == Struct:
+		return slices.ContainsFunc(column.Children, func(c Column) bool { return s.members[c.Field].mayOutgrow(&c) })
+	case column.Type == List:
+		return s.element.mayOutgrow(column.element())
+	case column.Type == Long:
+		return s.seen[Double] > 0
+	}
+	return column.Type.isNumeric()
+}

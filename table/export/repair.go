@@ -1,0 +1,225 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// keyRepaired is the table property that has a repairMark.
+const keyRepaired = "firn.repaired"
+
+// maxRecounted is the number of misfits up to which an upsert table counts them again after each commit, because their
+// rows may have been replaced. Each may take a request.
+const maxRecounted = 100
+
+// repairMark says that the misfits of a table are all counted, and which of them no repair can remove.
+type repairMark struct {
+	sequence int64  // of the newest snapshot that was surveyed
+	basis    uint32 // a checksum of the columns and options at that time
+}
+
+func (m repairMark) String() string { return fmt.Sprintf("%d:%x", m.sequence, m.basis) }
+
+// repairMarkOf reports whether a table has a mark that no rollback has passed.
+func repairMarkOf(table *iceberg.Table) (m repairMark, valid bool) {
+	if _, err := fmt.Sscanf(table.Properties[keyRepaired], "%d:%x", &m.sequence, &m.basis); err != nil {
+		return m, false
+	}
+	for s := range table.Ancestors() {
+		if s.SequenceNumber <= m.sequence {
+			return m, s.SequenceNumber == m.sequence
+		}
+	}
+	return m, true
+}
+
+func (p *Plan) repairBasis() uint32 {
+	text, _ := json.Marshal([]any{p.Columns, p.Layout.TypeChanges, p.Layout.RewriteMaxBytes}) // it cannot fail
+	return crc32.ChecksumIEEE(text)
+}
+
+// newRepair returns nil if the values in "other" are to stay there, or the table has no such column.
+func (p *Plan) newRepair() *rewrite.Repair {
+	if other := p.Columns.Of(columns.Other); !p.Layout.followsValues() || other == nil || other.ID == 0 {
+		return nil
+	}
+	return &rewrite.Repair{Columns: p.Columns, Declared: p.Layout.Schema != SchemaInfer}
+}
+
+// repair gives the values in "other" columns where it can, and counts the rest. They are those that a plan's sample
+// has missed, and those from before the table opted in.
+func (e *Export) repair(ctx context.Context, result *Result) error {
+	t := e.Table
+	if !result.Layout.followsValues() || t.loaded == nil || t.loaded.Current() == nil {
+		return nil
+	}
+	mark, counted := repairMarkOf(t.loaded)
+	if counted && !slices.ContainsFunc(MisfitsOf(t.loaded), isInOther) {
+		return nil
+	}
+	plan, err := t.committed()
+	if err != nil || plan == nil || plan.newRepair() == nil {
+		return err
+	}
+	now := repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
+	if counted && now == mark || now == t.repaired {
+		return nil
+	}
+	if !counted || now.basis != mark.basis || plan.Layout.Upserts() && valuesIn(MisfitsOf(t.loaded)) <= maxRecounted {
+		mark.sequence = 0
+	}
+	if err := e.repairSince(ctx, plan, mark.sequence); err != nil {
+		return fmt.Errorf("%w: move values from the column other: %w", ErrMaintenance, err)
+	}
+	left := MisfitsOf(t.loaded)
+	t.repaired = repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
+	for i := range result.Misfits {
+		if m := &result.Misfits[i]; isInOther(*m) {
+			m.Values = min(m.Values, valuesIn(slices.DeleteFunc(slices.Clone(left), func(other columns.Misfit) bool {
+				return other.Field != m.Field
+			})))
+		}
+	}
+	result.Misfits = slices.DeleteFunc(result.Misfits, func(m columns.Misfit) bool { return m.Values == 0 })
+	return nil
+}
+
+// valuesIn counts the values in "other".
+func valuesIn(misfits []columns.Misfit) (count int64) {
+	for _, m := range misfits {
+		if isInOther(m) {
+			count += m.Values
+		}
+	}
+	return count
+}
+
+// survey is what some files have in "other".
+type survey struct {
+	replacement // of the files that a repair would change
+	files       int
+	whole       bool // it covers the whole table
+	values      columns.Sample
+	first, last map[uint64]Range // records, by the kinds of their misfits
+}
+
+// survey reads the files after a sequence number that may have values in "other". It returns nil if it must not.
+func (e *Export) survey(ctx context.Context, plan *Plan, after int64) (_ *survey, err error) {
+	s := &survey{whole: after == 0, first: map[uint64]Range{}, last: map[uint64]Range{}}
+	s.table, s.repair = e.Table.loaded, plan.newRepair()
+	if s.live, err = liveFilesOf(ctx, s.table); err != nil {
+		return nil, err
+	}
+	other := plan.Columns.Of(columns.Other).ID
+	files := s.live.where(func(f *iceberg.DataFile) bool {
+		return f.SequenceNumber > after && f.NullCounts[other] < f.Rows
+	})
+	if reason := cmp.Or(s.live.obstacle, plan.Layout.exceedsRewrite(files)); reason != "" {
+		e.note("the values in the column other are not repaired, because %s", reason)
+		return nil, nil
+	}
+	s.files, s.repair.Needs = len(files), columns.Needs{}
+	s.inputs, err = s.repair.Survey(ctx, s.table, files, s.live.deletes, func(row rewrite.Leftover) {
+		if plan.Layout.Schema == SchemaInfer {
+			s.values.SeeFields(row.Other)
+		}
+		at := Range{Partition: row.Partition, From: row.Offset, To: row.Offset + 1}
+		if _, known := s.first[row.Kinds]; known {
+			s.last[row.Kinds] = at
+		} else if len(s.first) < samplePartitions/2 {
+			s.first[row.Kinds] = at
+		}
+	})
+	return s, err
+}
+
+// repairSince repairs the table if the files after a sequence number call for it.
+func (e *Export) repairSince(ctx context.Context, plan *Plan, after int64) error {
+	s, err := e.survey(ctx, plan, after)
+	if s == nil || err != nil || after > 0 && s.files == 0 {
+		return err
+	}
+	for range maxRounds {
+		changed, err := e.followSurvey(ctx, plan, s)
+		if err != nil {
+			return err
+		}
+		if !changed && (s.whole || len(s.inputs) == 0) {
+			break
+		}
+		if s, err = e.survey(ctx, plan, 0); s == nil || err != nil {
+			return err
+		}
+	}
+	return e.commitSurvey(ctx, plan, s)
+}
+
+// commitSurvey rewrites the files in which values move, corrects the count of the rest, and sets the table's mark.
+func (e *Export) commitSurvey(ctx context.Context, plan *Plan, s *survey) error {
+	t := e.Table
+	if len(s.inputs) > 0 || s.whole && valuesIn(s.repair.Misfits) != valuesIn(MisfitsOf(t.loaded)) {
+		if err := e.replaceFiles(ctx, plan, s.replacement); err != nil {
+			return err
+		}
+	}
+	mark := repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
+	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, map[string]string{keyRepaired: mark.String()})
+	if err == nil {
+		t.loaded = table
+	}
+	return err
+}
+
+// followSurvey gives the table and the plan the columns that the values of a survey need. "other" does not show their
+// declared types or their keys, so it reads some of their records, if the topic still has them.
+func (e *Export) followSurvey(ctx context.Context, plan *Plan, s *survey) (changed bool, err error) {
+	t, before, seen := e.Table, plan.Columns, &sampled{}
+	if len(s.first) == 0 {
+		return false, nil
+	}
+	if plan.Layout.Schema != SchemaInfer || plan.Layout.Upserts() {
+		if seen, err = e.sampleSurvey(ctx, plan, s); err != nil {
+			return false, err
+		}
+	}
+	seen.Sample = s.values
+	if err := plan.settleColumns(seen, t); err != nil {
+		return false, err
+	}
+	evidence := columns.Evidence{Needs: func() columns.Needs { return s.repair.Needs }, ByValue: true}
+	if plan.Columns, err = e.follow(ctx, plan, seen, evidence); err != nil || reflect.DeepEqual(plan.Columns, before) {
+		return false, err
+	}
+	if err := e.replaceColumns(ctx, plan); err != nil {
+		return false, err
+	}
+	table, err := iceberg.EvolveSchema(ctx, t.Catalog, plan.neededFields(t.fields()), plan.options())
+	if err != nil {
+		return false, err
+	}
+	t.loaded, plan.Columns = table, matchColumns(plan.Columns, table.Schema().Fields, false)
+	return true, nil
+}
+
+func (e *Export) sampleSurvey(ctx context.Context, plan *Plan, s *survey) (*sampled, error) {
+	records := slices.DeleteFunc(slices.AppendSeq(slices.Collect(maps.Values(s.first)), maps.Values(s.last)),
+		func(r Range) bool { return r.From < 0 || r.To > plan.Table.Next[r.Partition].Offset }) // as after a divergence
+	slices.SortFunc(records, func(a, b Range) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
+	})
+	glances, err := glanceAt(ctx, e.Source, records)
+	if err != nil {
+		return nil, err
+	}
+	return e.sample(ctx, plan, glances)
+}

@@ -1,0 +1,80 @@
+package export
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// maxSampledTypes bounds the schemas that the columns follow in one step. A repair finds the others.
+const maxSampledTypes = 1000
+
+// sampledTypes are the schemas that the records of a sample were written with. A version that no record has must not
+// change a column.
+type sampledTypes struct {
+	types   []declaredType
+	lastKey []byte
+}
+
+// declaredType has one of its fields.
+type declaredType struct {
+	json *columns.Column
+	tree *columns.SourceType
+}
+
+func (s *sampledTypes) seeType(record *columns.Record) {
+	t := declaredType{json: record.Declared}
+	if record.Tree != nil {
+		t = declaredType{tree: record.Tree.Data[0].Type}
+	}
+	if record.Value != nil && t != (declaredType{}) && len(s.types) < maxSampledTypes && !slices.Contains(s.types, t) {
+		s.types = append(s.types, t)
+	}
+	if record.Key != nil {
+		s.lastKey = append(s.lastKey[:0], record.Key...)
+	}
+}
+
+// versions returns the fields of each schema.
+func (s *sampledTypes) versions(l Layout) (versions []columns.Schema) {
+	if l.Schema == SchemaInfer {
+		return nil
+	}
+	for _, t := range s.types {
+		var fields columns.Schema
+		if t.tree != nil {
+			fields = t.tree.Fields()
+		} else {
+			fields = t.json.Children
+		}
+		if l.TimeOfDay == timeAsText {
+			fields = fields.TimesAsText()
+		}
+		versions = append(versions, fields)
+	}
+	return versions
+}
+
+// isKey reports whether the keys have the field of a top-level column.
+func (s *sampledTypes) isKey(schema columns.Schema, id int) bool {
+	var key map[string]json.RawMessage
+	_ = json.Unmarshal(s.lastKey, &key) // another key has no fields
+	return slices.ContainsFunc(schema, func(c columns.Column) bool { return c.ID == id && key[c.Field] != nil })
+}
+
+// rejected returns what the plan's columns reject of some records.
+func (e *Export) rejected(ctx context.Context, plan *Plan, glances []glance) (columns.Needs, error) {
+	schemas, err := e.schemas(ctx, plan.Layout)
+	if err != nil {
+		return nil, err
+	}
+	needs, rows := columns.Needs{}, columns.NewRows(plan.Columns, plan.Topic)
+	rows.Collect(needs)
+	return needs, new(sampled).decode(glances, plan.decoder(ctx, schemas), func(event *connect.Event) {
+		rows.Reset()
+		_ = rows.Add(&event.Record) // the run reports a dead letter
+	})
+}

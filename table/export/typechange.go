@@ -1,0 +1,241 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// The values of Layout.TypeChanges. A table of an earlier release has none, which means TypesOther.
+const (
+	TypesRewrite = "rewrite"
+	TypesAdd     = "add"
+	TypesOther   = "other"
+)
+
+// defaultRewriteBytes take some minutes to rewrite, in which the table gets no new rows.
+const defaultRewriteBytes = 10 << 30
+
+// maxRounds bounds how often columns follow the same records. Each round sees what the one before has left over.
+const maxRounds = 8
+
+// followsValues reports whether columns are widened or added for values that do not fit.
+func (l Layout) followsValues() bool {
+	return l.Schema != SchemaRaw && (l.TypeChanges == TypesRewrite || l.TypeChanges == TypesAdd)
+}
+
+func (l Layout) rewriteBytes() int64 {
+	if most, err := strconv.ParseInt(l.RewriteMaxBytes, 10, 64); err == nil {
+		return most
+	}
+	return defaultRewriteBytes
+}
+
+// exceedsRewrite returns why some files are too large to be rewritten, or "".
+func (l Layout) exceedsRewrite(files []iceberg.DataFile) string {
+	var size int64
+	for i := range files {
+		size += files[i].Size
+	}
+	if size <= l.rewriteBytes() {
+		return ""
+	}
+	return fmt.Sprintf("the files have %d bytes, more than --rewrite-max-bytes %d", size, l.rewriteBytes())
+}
+
+// followSample gives the columns of a plan that is not begun yet the types that its sample needs.
+func (e *Export) followSample(ctx context.Context, plan *Plan) error {
+	seen := plan.seen
+	if plan.seen = nil; seen == nil || e.Table == nil || !plan.Layout.followsValues() {
+		return nil
+	}
+	for range maxRounds {
+		var failure error
+		needs := sync.OnceValue(func() (needs columns.Needs) {
+			needs, failure = e.rejected(ctx, plan, seen.glances)
+			return needs
+		})
+		followed, err := e.follow(ctx, plan, seen, columns.Evidence{Needs: needs, ByValue: seen.MayOutgrow(plan.Columns)})
+		if err = errors.Join(err, failure); err != nil {
+			return err
+		}
+		if reflect.DeepEqual(followed, plan.Columns) {
+			break
+		}
+		plan.Columns = followed
+	}
+	return e.replaceColumns(ctx, plan)
+}
+
+// follow returns the plan's columns with the types that some records need. It writes nothing.
+func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence columns.Evidence) (
+	followed columns.Schema, failure error,
+) {
+	table := e.Table.loaded
+	evidence.Versions, evidence.Fixed = seen.versions(plan.Layout), plan.Layout.Types
+	evidence.MayChange = func(wider columns.Column) bool {
+		if !needsReplacing(table, &wider) {
+			return true
+		}
+		reason, err := whyKept(ctx, table, plan, seen, wider)
+		if failure = errors.Join(failure, err); reason != "" {
+			e.note("the column %s cannot become %s, because %s", pathOf(plan.Columns, wider.ID), datafile.TypeOf(&wider),
+				reason)
+		}
+		return reason == "" && err == nil
+	}
+	followed = plan.Columns.Follow(evidence, takenNames(e.Table.fields())...)
+	known := map[string]bool{}
+	for _, place := range plan.Columns.Places() {
+		known[place.Path] = true
+	}
+	end := 0 // of the last new column's leaves
+	for _, place := range followed.Places() {
+		if failure == nil && !known[place.Path] && place.First >= end {
+			end = place.End
+			e.note("the new column %s (%s) takes the values of the field %s: its earlier column has only those that fit, so "+
+				"queries must read both", place.Path, datafile.TypeOf(place.Column), place.Field)
+		}
+	}
+	return followed, failure
+}
+
+func pathOf(schema columns.Schema, id int) string {
+	places := schema.Places()
+	return places[slices.IndexFunc(places, func(p columns.Place) bool { return p.ID == id })].Path
+}
+
+// needsReplacing reports whether a table has a field's column with a type that Iceberg cannot promote to this one.
+func needsReplacing(table *iceberg.Table, column *columns.Column) bool {
+	if table == nil || column.ID == 0 || column.Holds != "" {
+		return false
+	}
+	has := table.Schema().ByID(column.ID)
+	return has != nil && !iceberg.Holds(datafile.TypeOf(column), has.Type)
+}
+
+// whyKept returns why a column cannot be replaced with a wider one, or "".
+func whyKept(ctx context.Context, table *iceberg.Table, plan *Plan, seen *sampled, wider columns.Column) (
+	string, error,
+) {
+	switch {
+	case plan.Layout.TypeChanges != TypesRewrite:
+		return "the table has --type-changes " + plan.Layout.TypeChanges, nil
+	case wider.Owned || wider.NotNull:
+		return "the table's owner has defined it", nil
+	case table.RefersTo(wider.ID):
+		return "the table is partitioned, sorted or identified by it", nil
+	case plan.Layout.Upserts() && seen.isKey(plan.Columns, wider.ID):
+		return "it is part of the key", nil
+	}
+	for name, ref := range table.Refs {
+		if ref.Type == iceberg.Branch && name != iceberg.Main {
+			return "the table has the branch " + name, nil
+		}
+	}
+	for s := range table.Ancestors() {
+		if !s.ByFirn() && s.Summary["operation"] == "append" {
+			return "another writer adds rows to the table", nil
+		}
+	}
+	files, err := liveFilesOf(ctx, table)
+	if err != nil || files.obstacle != "" {
+		return files.obstacle, err
+	}
+	if reason := plan.Layout.exceedsRewrite(files.data); reason != "" {
+		return reason, nil
+	}
+	if err = rewrite.CheckExact(ctx, table, wider, files.data, files.deletes); errors.Is(err, rewrite.ErrInexact) {
+		return rewrite.ErrInexact.Error(), nil
+	}
+	return "", err
+}
+
+// replaceColumns commits those types of the plan's columns that need new field ids, together with all files. It sets
+// the ids in the plan.
+func (e *Export) replaceColumns(ctx context.Context, plan *Plan) error {
+	table := e.Table.loaded
+	places := slices.DeleteFunc(plan.Columns.Places(), func(p columns.Place) bool {
+		return len(p.Children) > 0 || !needsReplacing(table, p.Column)
+	})
+	if len(places) == 0 {
+		return nil
+	}
+	var wider []columns.Column
+	for _, p := range places {
+		wider = append(wider, *p.Column)
+		e.note("changing the column %s from %s to %s, and rewriting the table's files", p.Path,
+			table.Schema().ByID(p.ID).Type, datafile.TypeOf(p.Column))
+	}
+	next, ids, err := rewrite.Replace(table, wider...)
+	if err != nil {
+		return err
+	}
+	for _, p := range places {
+		p.ID = ids[p.ID]
+	}
+	files, err := liveFilesOf(ctx, table)
+	if err != nil {
+		return err
+	}
+	properties := plan.options()
+	properties[rewrite.KeyReplaced] = next.Properties[rewrite.KeyReplaced]
+	err = e.replaceFiles(ctx, plan, replacement{
+		table: next, live: files, inputs: files.data, repair: plan.newRepair(),
+		change: iceberg.Change{Schema: next.Schema(), Properties: properties},
+	})
+	if err != nil {
+		return fmt.Errorf("change the type of the column %s (--type-changes add uses a new column instead): %w",
+			places[0].Path, err)
+	}
+	return nil
+}
+
+// convertRolledBack rewrites the files that a rollback has brought back from before a column was replaced. Until then,
+// readers see nulls in that column.
+func (e *Export) convertRolledBack(ctx context.Context, last *Plan) error {
+	t := e.Table
+	if t == nil || last == nil || t.loaded.Current() == nil || t.loaded.Current().ID == t.converted {
+		return nil
+	}
+	replaced, err := rewrite.ReplacedIn(t.loaded)
+	if err != nil || replaced.Sequence == 0 {
+		return err
+	}
+	files, err := liveFilesOf(ctx, t.loaded)
+	if err != nil {
+		return err
+	}
+	r := replacement{table: t.loaded, live: files, inputs: files.where(func(f *iceberg.DataFile) bool {
+		return f.SequenceNumber < replaced.Sequence
+	})}
+	if len(r.inputs) == 0 {
+		t.converted = t.loaded.Current().ID
+		return nil
+	}
+	if len(r.inputs) == len(files.data) { // otherwise it would not count all misfits
+		r.repair = last.newRepair()
+	}
+	e.note("the table was rolled back to before a column changed its type: rewriting its files again")
+	if err := e.replaceFiles(ctx, last, r); err != nil {
+		return fmt.Errorf("the table was rolled back to before a column changed its type, and rewriting its files failed "+
+			"(if that persists, set it to a snapshot after the change): %w", err)
+	}
+	return nil
+}
+
+// hasReplacedColumn reports whether the files of a plan have a column that readers would no longer find.
+func hasReplacedColumn(table *iceberg.Table, plan *Plan) bool {
+	replaced, _ := rewrite.ReplacedIn(table) // convertRolledBack reports the error
+	return replaced.Sequence > 0 &&
+		slices.ContainsFunc(plan.Columns.Places(), func(p columns.Place) bool { return replaced.Has(p.ID) })
+}

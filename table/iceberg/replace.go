@@ -1,0 +1,85 @@
+package iceberg
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// Replace returns the table as it would be if some primitive columns, given by id, had other types. They keep their
+// names and positions and get new ids, which it returns by the old ones. Write files for that table, and commit them
+// with its schema as Change.Schema.
+func (t *Table) Replace(types map[int]string) (_ *Table, ids map[int]int) {
+	schema, lastID, ids := *t.Schema(), t.LastColumnID, map[int]int{}
+	var replace func(fields []Field) []Field
+	replace = func(fields []Field) []Field {
+		fields = slices.Clone(fields)
+		for i := range fields {
+			f := &fields[i]
+			if f.Children = replace(f.Children); types[f.ID] != "" {
+				lastID++
+				ids[f.ID] = lastID
+				f.Type, f.ID = types[f.ID], lastID
+			}
+		}
+		return fields
+	}
+	schema.ID, schema.Fields = t.nextSchemaID(), replace(schema.Fields)
+	return t.withSchema(&schema), ids
+}
+
+func (m *Metadata) nextSchemaID() (id int) {
+	for _, schema := range m.Schemas {
+		id = max(id, schema.ID+1)
+	}
+	return id
+}
+
+// withSchema returns the table with another current schema, unless that is nil. Its properties are a copy.
+func (t *Table) withSchema(schema *Schema) *Table {
+	if schema == nil {
+		return t
+	}
+	next, m := *t, *t.Metadata
+	m.Schemas, m.CurrentSchemaID = append(slices.Clip(m.Schemas), *schema), schema.ID
+	m.LastColumnID, m.Properties = max(m.LastColumnID, highestID(schema.Fields)), copyOf(m.Properties)
+	next.Metadata = &m
+	return &next
+}
+
+// setSchema makes a commit start by setting the current schema, unless that is nil.
+func (t *Table) setSchema(commit *Commit, schema *Schema) {
+	if schema == nil {
+		return
+	}
+	commit.Requirements = append(commit.Requirements,
+		Requirement{Type: AssertSchema, SchemaID: new(t.CurrentSchemaID)},
+		Requirement{Type: AssertLastColumnID, LastColumnID: new(t.LastColumnID)})
+	commit.Updates = append([]TableUpdate{
+		{Action: AddSchema, Schema: schema, LastColumnID: max(t.LastColumnID, highestID(schema.Fields))},
+		{Action: SetCurrentSchema, SchemaID: new(lastAdded)},
+	}, commit.Updates...)
+}
+
+// RefersTo reports whether a partition spec, a sort order or the identifier fields need a column to keep its id.
+func (m *Metadata) RefersTo(id int) bool {
+	var identifiers []int
+	var orders []Spec                                                            // their fields name their columns in the same way
+	_ = json.Unmarshal(m.Schema().unknown["identifier-field-ids"], &identifiers) // both may be absent
+	_ = json.Unmarshal(m.unknown["sort-orders"], &orders)
+	return slices.Contains(identifiers, id) || slices.ContainsFunc(slices.Concat(m.Specs, orders), func(s Spec) bool {
+		return slices.ContainsFunc(s.Fields, func(f PartitionField) bool { return f.SourceID == id })
+	})
+}
+
+// ByID returns a field at any depth, or nil.
+func (s *Schema) ByID(id int) *Field {
+	for i := range s.Fields {
+		if s.Fields[i].ID == id {
+			return &s.Fields[i]
+		}
+		if found := (&Schema{Fields: s.Fields[i].Children}).ByID(id); found != nil {
+			return found
+		}
+	}
+	return nil
+}

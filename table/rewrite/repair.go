@@ -1,0 +1,103 @@
+package rewrite
+
+import (
+	"context"
+	"errors"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// Repair moves values from the column "other" into the columns that take them, and counts the rest.
+type Repair struct {
+	// Columns are those of the export, which know the fields. The table decides their types.
+	Columns columns.Schema
+	// Declared is set if the records have schemas.
+	Declared bool
+	// Needs, unless it is nil, receives what the columns reject.
+	Needs columns.Needs
+
+	// Moved counts the rows that have gained values, and Misfits the values that stay.
+	Moved   int64
+	Misfits []columns.Misfit
+}
+
+// Leftover is a row with values that stay in "other".
+type Leftover struct {
+	Other     []byte // valid during the call
+	Kinds     uint64 // the same for rows with the same kinds of misfits
+	Partition int32
+	Offset    int64
+}
+
+func (r *Repair) begin(schema columns.Schema, in input) *columns.Repair {
+	return columns.NewRepair(schema, r.Declared, func(index int) bool {
+		l := &in.leaves[index]
+		return !l.missing && l.former == nil
+	}, r.Needs)
+}
+
+func (r *Repair) end(file *columns.Repair) {
+	for _, misfit := range file.Misfits() {
+		r.Misfits = columns.AddMisfit(r.Misfits, misfit)
+	}
+}
+
+// copy is Writer.copy with a repair of each row.
+func (r *Repair) copy(ctx context.Context, w *Writer, schema columns.Schema, in input) error {
+	file := r.begin(schema, in)
+	defer r.end(file)
+	return in.eachRow(ctx, func(row int64) error {
+		if err := in.Read(row, 0, len(in.leaves), w.Rows); err != nil {
+			return err
+		}
+		if moved, _ := file.Apply(w.Rows); moved {
+			r.Moved++
+		}
+		return w.EndRow(ctx)
+	})
+}
+
+// Survey returns those of some files that a repair would change, and counts the misfits of the others. see may be nil.
+func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
+	deletes map[string][]iceberg.DataFile, see func(Leftover),
+) (changed []iceberg.DataFile, _ error) {
+	schema, err := columnsOf(table)
+	if err != nil {
+		return nil, err
+	}
+	schema = schema.WithFields(r.Columns)
+	rows, parts := columns.NewRows(schema, ""), map[columns.Part]int{}
+	for _, place := range schema.Places() {
+		parts[place.Holds] = place.First
+	}
+	other := parts[columns.Other]
+	cell := func(part columns.Part) columns.Cell { return rows.Leaves[parts[part]].Cells[0] }
+	err = eachInput(ctx, table, data, schema, deletedBy(table, deletes), func(in input) error {
+		file, changes := r.begin(schema, in), false
+		err := in.eachRow(ctx, func(row int64) error {
+			rows.Reset()
+			if err := in.Read(row, other, other+1, rows); err != nil || rows.Leaves[other].Cells[0].Definition == 0 {
+				return err
+			}
+			if err := errors.Join(in.Read(row, 0, other, rows), in.Read(row, other+1, len(in.leaves), rows)); err != nil {
+				return err
+			}
+			moved, kinds := file.Apply(rows)
+			if changes = changes || moved; kinds != 0 && see != nil {
+				see(Leftover{
+					Other: rows.Bytes(cell(columns.Other)), Kinds: kinds,
+					Partition: int32(cell(columns.Partition).Bits), Offset: int64(cell(columns.Offset).Bits),
+				})
+			}
+			return nil
+		})
+		if changes {
+			changed = append(changed, in.listed)
+		} else {
+			r.end(file)
+		}
+		return err
+	})
+	return changed, err
+}

@@ -1,0 +1,116 @@
+package rewrite
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+// KeyReplaced is the table property that has Replaced as JSON.
+const KeyReplaced = "firn.replaced"
+
+// ErrInexact says that a stored value would change if its column had the new type.
+var ErrInexact = errors.New("a stored value does not fit the new type exactly")
+
+// Replaced records the columns of a table that have been replaced. A rollback brings their files back, but leaves the
+// schema and the properties.
+type Replaced struct {
+	// Sequence is the sequence number of the last replacement. Older files need to be rewritten.
+	Sequence int64 `json:"sequence"`
+	// Former has the replaced columns by the id of the current one.
+	Former map[int]*columns.Column `json:"former"`
+}
+
+// ReplacedIn returns the replacements of a table.
+func ReplacedIn(table *iceberg.Table) (r Replaced, err error) {
+	if text := table.Properties[KeyReplaced]; text != "" {
+		if err := json.Unmarshal([]byte(text), &r); err != nil {
+			return r, fmt.Errorf("the table's property %s is corrupt: %w", KeyReplaced, err)
+		}
+	}
+	return r, nil
+}
+
+// Has reports whether the column with an id has been replaced.
+func (r Replaced) Has(id int) bool {
+	for _, former := range r.Former {
+		for ; former != nil; former = former.Former {
+			if former.ID == id {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Replace is Table.Replace for columns that have their new types. The result also has the property KeyReplaced, so
+// that a Rewriter converts the values.
+func Replace(table *iceberg.Table, wider ...columns.Column) (next *iceberg.Table, ids map[int]int, err error) {
+	replaced, err := ReplacedIn(table)
+	if err != nil {
+		return nil, nil, err
+	}
+	if replaced.Sequence = table.LastSequenceNumber + 1; replaced.Former == nil {
+		replaced.Former = map[int]*columns.Column{}
+	}
+	types := map[int]string{}
+	for i := range wider {
+		types[wider[i].ID] = datafile.TypeOf(&wider[i])
+	}
+	next, ids = table.Replace(types)
+	for old, id := range ids {
+		former, err := datafile.Columns([]iceberg.Field{*table.Schema().ByID(old)})
+		if err != nil {
+			return nil, nil, err
+		}
+		former[0].Field, former[0].Former, replaced.Former[id] = "", replaced.Former[old], &former[0]
+		delete(replaced.Former, old)
+	}
+	text, err := json.Marshal(replaced)
+	next.Properties[KeyReplaced] = string(text)
+	return next, ids, err
+}
+
+// columnsOf returns the current columns of a table, with those that they have replaced.
+func columnsOf(table *iceberg.Table) (columns.Schema, error) {
+	schema, err := datafile.Columns(table.Schema().Fields)
+	if err != nil {
+		return nil, err
+	}
+	replaced, err := ReplacedIn(table)
+	for _, place := range schema.Places() {
+		place.Former = replaced.Former[place.ID]
+	}
+	return schema, err
+}
+
+// CheckExact returns ErrInexact unless a column with a new type holds all its values in some files. It reads only that
+// column.
+func CheckExact(ctx context.Context, table *iceberg.Table, wider columns.Column, data []iceberg.DataFile,
+	deletes map[string][]iceberg.DataFile,
+) error {
+	next, ids, err := Replace(table, wider)
+	if err != nil {
+		return err
+	}
+	schema, err := columnsOf(next)
+	if err != nil {
+		return err
+	}
+	places, rows := schema.Places(), columns.NewRows(schema, "")
+	at := places[slices.IndexFunc(places, func(p columns.Place) bool { return p.ID == ids[wider.ID] })]
+	return eachInput(ctx, table, data, schema, deletedBy(table, deletes), func(in input) error {
+		return in.eachRow(ctx, func(row int64) error {
+			if len(rows.Leaves[at.First].Cells) >= lotRows {
+				rows.Reset()
+			}
+			return in.Read(row, at.First, at.End, rows)
+		})
+	})
+}
