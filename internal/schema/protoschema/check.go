@@ -67,7 +67,7 @@ func (c *checker) matchMessages(readers, writers protoreflect.MessageDescriptors
 	}
 	for writer := range all(writers) {
 		switch reader := byName[writer.Name()]; {
-		case writer.IsMapEntry(): // compared through its field
+		case onlyTakesIndex(writer): // a map is compared through its field
 		case reader == nil:
 			c.add(writer, "the message is missing from %s; %s (MESSAGE_REMOVED)", c.Reader,
 				c.OfNew("keep it, even if it is unused", "import it from a reference, or use the level BACKWARD"))

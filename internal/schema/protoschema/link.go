@@ -1,7 +1,6 @@
 package protoschema
 
 import (
-	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,8 +32,8 @@ type compiler struct {
 }
 
 func (c *compiler) compile(path, text string, strict bool) (*Schema, error) {
-	// No valid text is also base64, which has no semicolons or braces.
-	if data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
+	if data, ok := descriptorBytes(text); ok {
+		var err error
 		if text, err = c.descriptorText(path, data); err != nil {
 			return nil, err
 		}
@@ -61,6 +60,7 @@ func (c *compiler) descriptorText(path string, data []byte) (string, error) {
 			return "", fmt.Errorf("read the options of the descriptor: %w", err)
 		}
 	}
+	file.MessageType = keepGroupIndexes(file.MessageType, file.Extension)
 	return (&printer{entries: true}).file(file, file), nil
 }
 
@@ -158,9 +158,9 @@ func linkError(err error, missing []string) error {
 	return fmt.Errorf("%s%s", strings.TrimPrefix(err.Error(), rootFile+": "), advice)
 }
 
-// resolveImports compiles the imports of a file, and removes those that are missing: most only declare options.
-func (c *compiler) resolveImports(file *fileProto) (imports linker.Files, missing []string, err error) {
-	paths, public := file.Dependency, file.PublicDependency
+// importsOf returns the imports of a file, and the one that registries imply for Confluent's options.
+func importsOf(file *fileProto) []string {
+	paths := file.Dependency
 	usesMeta := false
 	filterOptions(file, func(_ proto.Message, option *rawOption) bool {
 		name := optionName(option)
@@ -170,6 +170,12 @@ func (c *compiler) resolveImports(file *fileProto) (imports linker.Files, missin
 	if usesMeta && !slices.ContainsFunc(paths, func(path string) bool { return strings.HasSuffix(path, metaFile) }) {
 		paths = append(paths, metaFile)
 	}
+	return paths
+}
+
+// resolveImports compiles the imports of a file, and removes those that are missing: most only declare options.
+func (c *compiler) resolveImports(file *fileProto) (imports linker.Files, missing []string, err error) {
+	paths, public := importsOf(file), file.PublicDependency
 	file.Dependency, file.PublicDependency, file.WeakDependency = nil, nil, nil
 	for i, path := range paths {
 		imported, err := c.load(path)

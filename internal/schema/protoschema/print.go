@@ -138,6 +138,10 @@ func (p *printer) messageBody(message *messageProto) {
 	p.reservedNames(message.ReservedName)
 	p.optionLines(message)
 	declared, inline := p.split(message.NestedType, slices.Concat(message.Field, message.Extension))
+	if slices.ContainsFunc(declared, isPlaceholder) { // before the fields, so that compilers give them the same indexes
+		p.types(declared, nil)
+		declared, p.gap = nil, true
+	}
 	var oneofs []int32
 	members := map[int32][]*fieldProto{}
 	for _, field := range inOrder(p, message.Field, (*fieldProto).GetNumber) {

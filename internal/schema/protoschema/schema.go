@@ -75,7 +75,19 @@ func (s *Schema) Message(indexes []int) (protoreflect.MessageDescriptor, error) 
 		message = choice.Get(i)
 		choice, count = message.Messages(), s.declared[message.FullName()]
 	}
+	if onlyTakesIndex(message) {
+		return nil, fmt.Errorf("message %v is the entry of a map or a group: the producer numbers messages differently",
+			indexes)
+	}
 	return message, nil
+}
+
+// Only returns the file's message if it declares exactly one, and otherwise nil.
+func (s *Schema) Only() protoreflect.MessageDescriptor {
+	if s.declared[""] != 1 || s.declared[s.linked.Messages().Get(0).FullName()] > 0 {
+		return nil
+	}
+	return s.linked.Messages().Get(0)
 }
 
 // Indexes is the inverse of Message.

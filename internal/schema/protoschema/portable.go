@@ -1,0 +1,164 @@
+package protoschema
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// placeholderSuffix ends the name of an empty message that takes the index of a map entry or a group. Serializers count
+// those in the message indexes of records, but a .proto file cannot declare them.
+const placeholderSuffix = "_Placeholder"
+
+func isPlaceholder(message *messageProto) bool {
+	return strings.HasSuffix(message.GetName(), placeholderSuffix) &&
+		len(message.Field)+len(message.NestedType)+len(message.EnumType)+len(message.Extension) == 0
+}
+
+// onlyTakesIndex reports whether a message is a map entry or a placeholder, which no record has as its type.
+func onlyTakesIndex(message protoreflect.MessageDescriptor) bool {
+	return message.IsMapEntry() ||
+		strings.HasSuffix(string(message.Name()), placeholderSuffix) && message.Fields().Len()+message.Messages().Len() == 0
+}
+
+// moveLast moves some messages of a scope behind the others. With keepIndexes, placeholders keep those in place.
+func moveLast(messages []*messageProto, moves map[string]bool, keepIndexes bool) []*messageProto {
+	taken, lastKept := map[string]bool{}, -1
+	for i, message := range messages {
+		if taken[message.GetName()] = true; !moves[message.GetName()] && !message.GetOptions().GetMapEntry() {
+			lastKept = i
+		}
+	}
+	var kept, moved []*messageProto
+	for i, message := range messages {
+		name := message.GetName()
+		if !moves[name] {
+			kept = append(kept, message)
+			continue
+		}
+		if moved = append(moved, message); keepIndexes && i < lastKept {
+			for taken[name] {
+				name += placeholderSuffix
+			}
+			kept = append(kept, &messageProto{Name: &name})
+		}
+	}
+	return append(kept, moved...)
+}
+
+// keepGroupIndexes prepares a scope of a descriptor for printing, which makes its groups a part of their fields.
+func keepGroupIndexes(messages []*messageProto, fields []*fieldProto) []*messageProto {
+	for _, message := range messages {
+		message.NestedType = keepGroupIndexes(message.NestedType, slices.Concat(message.Field, message.Extension))
+	}
+	return moveLast(messages, groupNames(fields), true)
+}
+
+// descriptorBytes decodes a serialized schema. No valid text is also base64, which has no semicolons or braces.
+func descriptorBytes(text string) ([]byte, bool) {
+	if strings.ContainsAny(text, ";{") {
+		return nil, false
+	}
+	data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
+	return data, err == nil
+}
+
+// IsDescriptor reports whether a schema is a FileDescriptorProto in base64.
+func IsDescriptor(text string) bool {
+	_, is := descriptorBytes(text)
+	return is
+}
+
+// IsPortable reports, without parsing, that a schema has nothing that only registries accept.
+func IsPortable(text string) bool {
+	return !strings.Contains(text, "map_entry") && !IsDescriptor(text) &&
+		(!strings.Contains(text, "(confluent.") || strings.Contains(text, metaFile))
+}
+
+// Portable returns a printed schema as protoc accepts it, with the same message indexes: declared map entries become
+// maps, and Confluent's options get their import.
+func Portable(printed string, normalized bool) string {
+	if IsPortable(printed) {
+		return printed
+	}
+	return rewrite(printed, normalized, func(file *fileProto) {
+		implyEntries(file.MessageType, true)
+		file.Dependency = importsOf(file)
+	})
+}
+
+// WithoutEntries turns the declared map entries of a printed schema into maps, so that they take no message indexes.
+func WithoutEntries(printed string) string {
+	if IsPortable(printed) {
+		return printed
+	}
+	return rewrite(printed, false, func(file *fileProto) { implyEntries(file.MessageType, false) })
+}
+
+// WithoutPlaceholders returns what the normalized, portable texts of a file and of its descriptor have in common.
+func WithoutPlaceholders(portable string) string {
+	if !strings.Contains(portable, placeholderSuffix) {
+		return portable
+	}
+	return rewrite(portable, true, func(file *fileProto) {
+		file.MessageType = dropPlaceholders(file.MessageType)
+		implyEntries(file.MessageType, false)
+	})
+}
+
+func dropPlaceholders(messages []*messageProto) []*messageProto {
+	for _, message := range messages {
+		message.NestedType = dropPlaceholders(message.NestedType)
+	}
+	return slices.DeleteFunc(messages, isPlaceholder)
+}
+
+func rewrite(printed string, sorted bool, change func(*fileProto)) string {
+	file, err := parseText(rootFile, printed)
+	if err != nil {
+		return printed // qualified names can exceed the limits
+	}
+	change(file)
+	filterOptions(file, func(_ proto.Message, option *rawOption) bool { return optionName(option) != "map_entry" })
+	return (&printer{sorted: sorted}).file(file, file)
+}
+
+// implyEntries marks the map entries that parsed messages declare, so that they are printed as maps.
+func implyEntries(messages []*messageProto, keepIndexes bool) {
+	for _, message := range messages {
+		nested := message.NestedType
+		implyEntries(nested, keepIndexes)
+		declared := declaredFirst(nested, slices.Concat(message.Field, message.Extension))
+		used, entries := map[string]bool{}, map[string]bool{}
+		for _, field := range message.Field {
+			if mayBeMap(field) {
+				used[shortTypeName(field)] = true
+			}
+		}
+		for _, entry := range nested[:declared] {
+			if used[entry.GetName()] {
+				markMapEntry(entry)
+				entries[entry.GetName()] = entry.GetOptions().GetMapEntry()
+			}
+		}
+		message.NestedType = append(moveLast(nested[:declared], entries, keepIndexes), nested[declared:]...)
+	}
+}
+
+// Confuses reports whether the indexes of one of a writer's messages select another message in this schema.
+func (s *Schema) Confuses(writer *Schema) (confuses bool) {
+	_ = walk.Descriptors(writer.linked, func(element protoreflect.Descriptor) error {
+		if message, ok := element.(protoreflect.MessageDescriptor); ok {
+			indexes := writer.Indexes(message)
+			_, unused := writer.Message(indexes)
+			read, err := s.Message(indexes)
+			confuses = confuses || unused == nil && err == nil && read.FullName() != message.FullName()
+		}
+		return nil
+	})
+	return confuses
+}
