@@ -43,7 +43,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "internal/schema/format internal/schema/avroschema internal/schema/protoschema " +
-			"internal/schema/jsonschema internal/schema/compat internal/schema/jsontree",
+			"internal/schema/jsonschema internal/schema/compat internal/schema/jsontree internal/schema/subjectname",
 		never: pebbleAndRaft + " " + buckets + " net/http os time " + modulePath + "/internal/network",
 	},
 	{packages: "internal/...", never: pebbleAndRaft + " " + buckets},
@@ -258,7 +258,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "cluster/link/check", never: pebbleAndRaft + " " + buckets + " net os",
-		may: "broker/record broker/storage cluster/link cluster/link/source metastore/command metastore/image",
+		may: "broker/record broker/registry broker/storage cluster/link cluster/link/source metastore/command metastore/image",
 	},
 	{packages: "cluster/peers", may: "broker/wire metastore/image", never: pebbleAndRaft + " " + buckets},
 	{

@@ -291,7 +291,8 @@ func TestTheRegistryTakesOverItsTopicWithTheFirstWrite(t *testing.T) {
 				Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, id, namedSchema(subject).Schema),
 			}).FirstErr()
 		}
-		must(c.t, errors.Join(produce("a", 40), produce(":.context:a", 90)))
+		must(c.t, errors.Join(produce("a", 40), produce(":.context:a", 90), produce("", 39)))
+		c.registersAs(1, ":.context:a", 90)
 		c.registersAs(1, "a", 40)
 		c.registryError(42205, "firn.version=5")(c.tryRegister(1, "c"))
 		c.expectRegistryFinding(1, "registry_read_only")
@@ -325,7 +326,7 @@ func TestTheRegistryTakesOverItsTopicWithTheFirstWrite(t *testing.T) {
 		must(c.t, alter("firn.registry.managed=false"))
 		c.sleep(time.Second)
 		must(c.t, produce("d", 43))
-		c.expectSubjects(3, "a", "b", "c", "d")
+		c.expectSubjects(3, ":.context:a", "a", "b", "c", "d")
 		try(admin.DeleteTopic(ctx, schemasTopic)).orFail(c.t)
 		c.expectSubjects(3)
 	})

@@ -11,9 +11,13 @@ import (
 	adminregistry "github.com/firnlog/firn/admin/registry"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/server"
+	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/cluster/schemas"
 	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
@@ -24,6 +28,11 @@ func newSchemas(b *base.Base, h *history, p *partitions) *schemas.Service {
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: b.Meta, Brokers: p.questions, Replicas: p.replicas,
 		Layers: b.Layers, Now: b.Now, ReplicationFactor: b.Config.OffsetsTopic.ReplicationFactor,
 		Checkpointed: h.checkpoints.Await,
+		SourceEnd: func(ctx context.Context, link *image.Link) (int64, error) {
+			tp := kafka.TopicPartition{Topic: settings.RegistryTopic}
+			end := p.sourceOf(link).Offsets(ctx, []kafka.TopicPartition{tp}, source.Stable)[tp]
+			return end.Value.Offset, end.Err
+		},
 	})
 }
 

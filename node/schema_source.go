@@ -1,10 +1,8 @@
 package node
 
 import (
-	"maps"
 	"net"
 	"strconv"
-	"sync"
 
 	"github.com/firnlog/firn/admin/call"
 	adminregistry "github.com/firnlog/firn/admin/registry"
@@ -37,36 +35,22 @@ func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.
 		case named != nil && !table.SourceSchemas:
 			return named
 		case table.Source.IsZero():
-			return stores.Source(b.Meta.Image().DefaultSchemas())
+			return stores.Source(b.Meta.Image().DefaultSchemas(), table.Topic)
 		}
-		return stores.Source(table.Source)
+		return stores.Source(table.Source, table.Topic)
 	}
 }
 
-// ownDecoders returns the function for messages.Options.OwnRegistry. Decoders are kept by the id of the topic with
-// their schemas, because a recreated one may use the same ids for other schemas.
+// ownDecoders returns the function for messages.Options.OwnRegistry. Each request gets a new decoder, because what an
+// id stands for depends on the topic, and changes with a deletion, an import or a new copy of _schemas.
 func ownDecoders(stores *adminregistry.Stores) func(*call.Caller, string) (*schema.Registry, func(string) bool) {
-	type key struct{ source, topic kafka.UUID }
-	var mu sync.Mutex
-	decoders := map[key]*schema.Registry{}
-	return func(c *call.Caller, name string) (*schema.Registry, func(string) bool) {
+	return func(c *call.Caller, topic string) (*schema.Registry, func(string) bool) {
 		img := stores.Image()
-		id := img.SchemasOf(name)
-		topic, found := img.SchemasTopic(id)
-		if !found {
+		id := img.SchemasOf(topic)
+		if _, found := img.SchemasTopic(id); !found {
 			return nil, nil
 		}
-		source, sees := stores.Source(id), stores.Sees(id, c)
-		mu.Lock()
-		defer mu.Unlock()
-		if decoders[key{id, topic.ID}] == nil {
-			maps.DeleteFunc(decoders, func(old key, _ *schema.Registry) bool {
-				_, exists := img.HeadingByID(old.topic)
-				return !exists
-			})
-			decoders[key{id, topic.ID}] = schema.New(source)
-		}
-		return decoders[key{id, topic.ID}], sees
+		return schema.New(stores.Source(id, topic)), stores.Sees(id, c)
 	}
 }
 

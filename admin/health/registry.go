@@ -21,8 +21,8 @@ func (j *judge) registry() {
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Registry != nil && r.Registry.Skipped > 0 }); first != nil {
 		j.find("registry_records_skipped", view.Notice, s,
 			"The schema registry ignores "+counted(first.Registry.Skipped, "record")+" of _schemas: it reads neither "+
-				"invalid records, unknown key types nor contexts other than the default.",
-			"Inspect them with `firn consume _schemas`. Clients that use contexts need another registry.")
+				"invalid records nor unknown key types.",
+			"Inspect them with `firn consume _schemas`.")
 	}
 	if j.Image.FeatureLevel(command.Feature) < command.Level5 {
 		s, _ := j.nodesWith(func(r *Report) bool { return r.Registry != nil })

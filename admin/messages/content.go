@@ -77,7 +77,7 @@ func (v viewer) framed(ctx context.Context, data, header []byte) view.Content {
 	}
 	structured := v.format == "" || v.format == view.FormatJSON
 	if frame, framed := schema.Unframe(data, header); framed && structured && v.schemas {
-		decoded, note := v.decode(ctx, frame)
+		decoded, note := v.decode(ctx, &frame)
 		if content.Note = note; note == "" {
 			content.Format, content.SchemaID = string(decoded.Kind), frame.ID.Number
 			if frame.ID.Number == 0 {
@@ -109,12 +109,12 @@ func (v viewer) framed(ctx context.Context, data, header []byte) view.Content {
 }
 
 // decode says in a sentence why it cannot.
-func (v viewer) decode(ctx context.Context, frame schema.Frame) (decoded schema.Decoded, note string) {
+func (v viewer) decode(ctx context.Context, frame *schema.Frame) (decoded schema.Decoded, note string) {
 	if v.registry == nil {
 		return decoded, fmt.Sprintf("If this was written with schema %s of a schema registry, set "+
 			"firn.console.schema.registry.url on the node to decode it.", frame.ID)
 	}
-	decoded, err := v.decodePermitted(ctx, frame)
+	decoded, err := v.decodeFrame(ctx, frame)
 	if err != nil {
 		return decoded, fmt.Sprintf("Failed to decode: %v.", err)
 	}

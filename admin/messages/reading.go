@@ -103,7 +103,7 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 		if !framed || !filtered {
 			return data
 		}
-		decoded, err := r.viewer.decodePermitted(ctx, frame)
+		decoded, err := r.viewer.decodeFrame(ctx, &frame)
 		if err == nil {
 			return decoded.JSON
 		}

@@ -1,13 +1,24 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
+
+// decodeFrame is decodePermitted for data that may name two schemas. It sets the frame to the one that it has used.
+func (v viewer) decodeFrame(ctx context.Context, frame *schema.Frame) (schema.Decoded, error) {
+	decoded, err := v.decodePermitted(ctx, *frame)
+	if other, found := frame.Instead(err); found {
+		*frame = other
+		return v.decodePermitted(ctx, other)
+	}
+	return decoded, err
+}
 
 // decodePermitted decodes data by its schema, if the caller may see that schema. A producer can put any id into a
 // record, and the node's account at the registry can read them all.
@@ -25,11 +36,5 @@ func (v viewer) decodePermitted(ctx context.Context, frame schema.Frame) (schema
 	return v.registry.Decode(ctx, frame)
 }
 
-// topicOf returns the topic of a subject TOPIC-key, TOPIC-value or TOPIC-RECORD. The name of a record has no hyphen. A
-// subject without a topic stands for a topic of its own name.
-func topicOf(subject string) string {
-	if at := strings.LastIndexByte(subject, '-'); at >= 0 {
-		return subject[:at]
-	}
-	return subject
-}
+// topicOf returns the topic of a subject. A subject without a topic stands for a topic of its own name.
+func topicOf(subject string) string { return cmp.Or(subjectname.Topic(subject), subject) }

@@ -11,7 +11,9 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 const contentType = "application/vnd.schemaregistry.v1+json"
@@ -48,19 +50,19 @@ func New(store Store, metrics *Metrics) *API {
 	add("GET", "/schemas/ids/{id}/schema", textOf(getByID))
 	add("GET", "/schemas/ids/{id}/subjects", listSubjectsOfID)
 	add("GET", "/schemas/ids/{id}/versions", listVersionsOfID)
-	add("GET", "/schemas/guids/{guid}", getByGUID)
+	add("GET", "/schemas/guids/{guid}", getByID)
 	add("GET", "/schemas/guids/{guid}/ids", listIDsOfGUID)
 	add("GET", "/schemas/types", constant([]string{format.JSON, format.Protobuf, format.Avro}))
 	add("GET", "/schemas", listSchemas)
 	add("GET", "/subjects", listSubjects)
-	add("POST", "/subjects/{subject}", aliased(findVersion))
+	add("POST", "/subjects/{subject}", aliased(inAnyContext(findVersion)))
 	add("DELETE", "/subjects/{subject}", aliased(deleteSubject))
 	add("GET", "/subjects/{subject}/metadata", aliased(findByMetadata))
 	add("GET", "/subjects/{subject}/versions", aliased(listVersions))
 	add("POST", "/subjects/{subject}/versions", aliased(register))
-	add("GET", "/subjects/{subject}/versions/{version}", aliased(getVersion))
+	add("GET", "/subjects/{subject}/versions/{version}", aliased(inAnyContext(getVersion)))
 	add("DELETE", "/subjects/{subject}/versions/{version}", aliased(deleteVersion))
-	add("GET", "/subjects/{subject}/versions/{version}/schema", aliased(textOf(getVersion)))
+	add("GET", "/subjects/{subject}/versions/{version}/schema", aliased(inAnyContext(textOf(getVersion))))
 	add("GET", "/subjects/{subject}/versions/{version}/referencedby", aliased(listReferrers))
 	add("POST", "/compatibility/subjects/{subject}/versions", aliased(checkCompatibility))
 	add("POST", "/compatibility/subjects/{subject}/versions/{version}", aliased(checkCompatibility))
@@ -72,7 +74,7 @@ func New(store Store, metrics *Metrics) *API {
 		add("PUT", "/mode"+scope, setMode)
 		add("DELETE", "/mode"+scope, deleteMode)
 	}
-	add("GET", "/contexts", constant([]string{"."}))
+	add("GET", "/contexts", listContexts)
 	add("GET POST", "/", constant(struct{}{}))
 	return a
 }
@@ -141,11 +143,12 @@ func (a *API) dispatch(r *request) (any, error) {
 		return nil, err
 	}
 	if len(path) > 2 && path[0] == "contexts" {
-		if _, err := registry.ParseSubject(":." + strings.Trim(path[1], ":.") + ":"); err != nil {
+		r.context, path = subjectname.ContextPrefix(path[1]), path[2:]
+		if r.subject, err = registry.ParseSubject(r.context); err != nil { // for /config and /mode
 			return nil, err
 		}
-		path = path[2:]
 	}
+	r.setTopic(r.http.Header.Get(schema.TopicHeader))
 	matches := func(pattern, segment string) bool {
 		return pattern == segment || segment != "" && strings.HasPrefix(pattern, "{")
 	}

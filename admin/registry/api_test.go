@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -28,6 +29,8 @@ func (s memoryStore) Write(_ context.Context, change registry.Change) (registry.
 	return decision.Result, err
 }
 
+func (memoryStore) AwaitSource(context.Context) error { return errors.New("retry later") }
+
 // step is a request, with the status and a part of the body of its response.
 type step struct {
 	request, body string
@@ -37,7 +40,12 @@ type step struct {
 
 func play(t testing.TB, steps []step) *API {
 	t.Helper()
-	api := New(memoryStore{registry.NewState()}, nil).WithIdentity(func() string { return "c1" }, "v7")
+	return playOn(t, memoryStore{registry.NewState()}, steps)
+}
+
+func playOn(t testing.TB, store Store, steps []step) *API {
+	t.Helper()
+	api := New(store, nil).WithIdentity(func() string { return "c1" }, "v7")
 	for i, s := range steps {
 		method, path, _ := strings.Cut(s.request, " ")
 		response := httptest.NewRecorder()
@@ -90,7 +98,7 @@ func TestInvalidRequests(t *testing.T) {
 		{"GET /subjects/a/versions/0", "", 422, `42202`},
 		{"GET /subjects/a/versions/2147483648", "", 422, `42202`},
 		{"POST /subjects/:.other:a/versions", body(`"int"`), 422, `context '.other'`},
-		{"GET /schemas/ids/1?subject=:.other:", "", 422, `context '.other'`},
+		{"GET /schemas/ids/1?subject=:.other:", "", 404, `40403`},
 		{"POST /subjects/a%00/versions", body(`"int"`), 422, `42208`},
 		{"POST /subjects/a/versions", body(`{`), 422, `42201`},
 		{"POST /subjects/a/versions", body(`"int"`, `"schemaType":"XML"`), 422, `42201`},

@@ -17,8 +17,12 @@ type Stores struct {
 	Of    func(source kafka.UUID) Store
 }
 
-// Source returns the schemas of one registry, with all permissions.
-func (s *Stores) Source(id kafka.UUID) schema.Source { return source{s.reader(id, nil)} }
+// Source returns the schemas of one registry for the records of a topic, with all permissions.
+func (s *Stores) Source(id kafka.UUID, topic string) schema.Source {
+	reader := s.reader(id, nil)
+	reader.setTopic(topic)
+	return source{reader}
+}
 
 // Sees returns a function that reports whether a caller may read the schemas of a subject.
 func (s *Stores) Sees(id kafka.UUID, c *call.Caller) func(subject string) bool {
@@ -92,13 +96,9 @@ func (r *Reader) mode(state *registry.State, subject string) string {
 	return state.EffectiveMode(subject)
 }
 
-// checkArrived fails if the source may have assigned an id whose schema is not in its bucket yet. Records can get there
-// first, and clients treat "not found" as final. An id that is not an int32 stands for any schema.
-func (r *Reader) checkArrived(state *registry.State, id any) error {
-	if number, numbered := id.(int32); numbered && r.linked() && number > state.Stats().HighestID {
-		return registry.Errorf(registry.StoreError, "The link has copied schemas only up to id %d: retry later.",
-			state.Stats().HighestID)
-	}
+// checkUploaded fails if an attached cluster may have assigned an id whose schema is not in its bucket yet. Records can
+// get there first, and clients treat "not found" as final. The number 0 stands for any schema.
+func (r *Reader) checkUploaded(state *registry.State, number int32) error {
 	if r.source.IsZero() {
 		return nil
 	}
@@ -107,8 +107,7 @@ func (r *Reader) checkArrived(state *registry.State, id any) error {
 		return nil
 	}
 	highest, last := state.Stats().HighestID, settings.RegistryID(topic.Configs, settings.RegistryLastID)
-	number, numbered := id.(int32)
-	if !numbered {
+	if number == 0 {
 		number = highest + 1
 	}
 	if number <= highest || int64(number) > last {

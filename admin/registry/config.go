@@ -51,7 +51,7 @@ type modeDocument struct {
 
 func getMode(r *request) (any, error) {
 	mode, err := describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (string, error) {
-		if r.flag("defaultToGlobal") || r.readOnly() {
+		if r.flag("defaultToGlobal") || r.readOnly() || registry.CheckContext(r.subject) != nil {
 			return r.mode(state, r.subject), nil
 		}
 		return state.Mode(r.subject)

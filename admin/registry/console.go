@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // Console serves the Schemas screen on the HTTP listener.
@@ -100,8 +101,14 @@ func (s *Console) subject(r *http.Request, reader *Reader) (subject view.Subject
 	if err := cmp.Or(noVersion, noOther); err != nil {
 		return subject, err
 	}
-	if subject.Schema = *textView(versions[shown]); compared >= 0 {
-		subject.Compared = textView(versions[compared])
+	err = reader.withState(r.Context(), func(state *registry.State) error {
+		if subject.Schema = *textView(state, versions[shown]); compared >= 0 {
+			subject.Compared = textView(state, versions[compared])
+		}
+		return nil
+	})
+	if err != nil {
+		return subject, err
 	}
 	for _, v := range slices.Backward(versions) {
 		subject.Versions = append(subject.Versions, versionView(v))
@@ -130,10 +137,12 @@ func versionView(v *registry.Version) view.SchemaVersion {
 	return view.SchemaVersion{Subject: v.Subject, Version: v.Number, ID: v.ID, Type: v.Type, Deleted: v.Deleted}
 }
 
-func textView(v *registry.Version) *view.SchemaText {
+func textView(state *registry.State, v *registry.Version) *view.SchemaText {
 	references := make([]view.SchemaReference, len(v.References))
 	for i, reference := range v.References {
+		reference.Subject = subjectname.Resolve(v.Context(), reference.Subject)
 		references[i] = view.SchemaReference(reference)
 	}
-	return &view.SchemaText{Version: v.Number, GUID: v.GUID(), Text: schema.Indent(v.Text), References: references}
+	text := schema.Indent(state.Served(v))
+	return &view.SchemaText{Version: v.Number, GUID: v.GUID(), Text: text, References: references}
 }

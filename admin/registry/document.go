@@ -2,10 +2,12 @@ package registry
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // schemaDocument is a schema in a request or a response.
@@ -23,18 +25,24 @@ type schemaDocument struct {
 	MaxID      int32                `json:"maxId,omitempty"`
 }
 
+// storedFormat selects the text in _schemas, even if protoc rejects it.
+const storedFormat = "stored"
+
 // schemaResponse returns a schema in the format that the request specifies.
-func (r *request) schemaResponse(schema *registry.Schema, guid string) (*schemaDocument, error) {
+func (r *request) schemaResponse(v *registry.Version) (*schemaDocument, error) {
 	document := &schemaDocument{
-		GUID: guid, Type: schema.Type, References: schema.References, Metadata: schema.Metadata, RuleSet: schema.RuleSet,
-		Text: schema.Text,
+		GUID: v.GUID(), Type: v.Type, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet, Text: v.Text,
 	}
 	name := r.parameters.Get("format")
-	if name == "" {
+	if name == storedFormat || name == "" && v.ServedAsStored() {
 		return document, nil
 	}
 	reformat := func(state *registry.State) error {
-		parsed, invalid := state.Parse(schema)
+		if !v.ServedAsStored() && !strings.EqualFold(name, "serialized") {
+			document.Text = state.Served(v)
+			return nil
+		}
+		parsed, invalid := state.Parse(&v.Schema)
 		if invalid != nil {
 			return nil // a stored schema that does not parse is served as it is
 		}
@@ -44,14 +52,11 @@ func (r *request) schemaResponse(schema *registry.Schema, guid string) (*schemaD
 		}
 		return nil
 	}
-	if state := r.store.Cached(); state != nil {
-		return document, reformat(state)
-	}
-	return document, r.store.Read(r.ctx, reformat)
+	return document, r.withState(r.ctx, reformat)
 }
 
 func (r *request) versionResponse(v *registry.Version) (*schemaDocument, error) {
-	document, err := r.schemaResponse(&v.Schema, v.GUID())
+	document, err := r.schemaResponse(v)
 	document.Subject, document.Version, document.ID, document.Deleted = v.Subject, v.Number, v.ID, v.Deleted
 	return document, err
 }
@@ -81,10 +86,14 @@ func (r *request) registration(permission access.Operation) (change registry.Cha
 		return change, registry.Errorf(registry.InvalidSchema, "Invalid schema: it has more than %d references",
 			format.MaxReferences)
 	}
-	for i := range body.References {
-		ref := &body.References[i]
-		if ref.Subject, err = registry.ParseSubject(ref.Subject); err == nil && r.hides(ref.Subject) {
-			_, err = r.Version(r.ctx, ref.Subject, ref.Version, true)
+	in, _ := subjectname.Split(r.subject)
+	for i, ref := range body.References {
+		target, err := registry.ParseSubject(subjectname.Qualify(in, ref.Subject))
+		if err == nil && r.hides(target) {
+			_, err = r.Version(r.ctx, target, ref.Version, true)
+		}
+		if in == "" {
+			body.References[i].Subject = target
 		}
 		if err != nil {
 			return change, err

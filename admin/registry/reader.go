@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -18,12 +19,14 @@ type Store interface {
 	Cached() *registry.State
 	Read(ctx context.Context, query func(*registry.State) error) error
 	Write(ctx context.Context, change registry.Change) (registry.Result, error)
+	AwaitSource(ctx context.Context) error
 }
 
 // Reader reads schemas with the permissions of a caller. Its errors wrap a *registry.Error.
 type Reader struct {
 	store  Store
 	caller *call.Caller
+	topic  string // whose records the caller decodes, as its subjects name it; may be empty
 
 	// The fields below are set for the registry of an attached cluster.
 
@@ -37,8 +40,11 @@ func NewReader(store Store, caller *call.Caller) *Reader {
 	return &Reader{store: store, caller: caller}
 }
 
+func (r *Reader) setTopic(name string) { r.topic = strings.TrimPrefix(name, r.topicPrefix) }
+
 // topicOf returns the topic whose ACLs apply to a subject.
 func (r *Reader) topicOf(subject string) access.Resource {
+	_, subject = subjectname.Split(subject)
 	subject = r.topicPrefix + subject
 	if topic, found := strings.CutSuffix(subject, "-key"); found {
 		return acl.Topic(topic)
@@ -50,10 +56,10 @@ func (r *Reader) topicOf(subject string) access.Resource {
 // the cluster.
 func (r *Reader) need(operation access.Operation, subject string) error {
 	resource := r.topicOf(subject)
-	switch {
-	case r.caller == nil || subject == "" && operation == access.Describe:
+	switch _, name := subjectname.Split(subject); {
+	case r.caller == nil || name == "" && operation == access.Describe:
 		return nil
-	case subject == "":
+	case name == "":
 		operation, resource = access.Alter, acl.Cluster()
 	}
 	if err := r.caller.Need(operation, resource); err != nil {
@@ -94,41 +100,12 @@ func query[T any](ctx context.Context, r *Reader, of func(*registry.State) (T, e
 	return result, err
 }
 
-// ByID returns a version that has an id. If the node knows the id, it does not need the leader.
-func (r *Reader) ByID(ctx context.Context, id int32) (*registry.Version, error) {
-	return r.first(ctx, id, func(state *registry.State) []*registry.Version { return state.ByID(id) })
-}
-
-// ByGUID is ByID for a GUID.
-func (r *Reader) ByGUID(ctx context.Context, guid string) (*registry.Version, error) {
-	return r.first(ctx, guid, func(state *registry.State) []*registry.Version { return state.ByGUID(guid) })
-}
-
-type finder func(*registry.State) []*registry.Version
-
-func (r *Reader) first(ctx context.Context, id any, find finder) (*registry.Version, error) {
+// withState calls a function with the loaded state, and needs the leader only if there is none.
+func (r *Reader) withState(ctx context.Context, use func(*registry.State) error) error {
 	if state := r.store.Cached(); state != nil {
-		if v := r.readable(state, find(state)...); v != nil {
-			return v, nil
-		}
+		return use(state)
 	}
-	return query(ctx, r, func(state *registry.State) (*registry.Version, error) { return r.pick(state, id, find(state)) })
-}
-
-// pick returns a readable one of the versions that have an id.
-func (r *Reader) pick(state *registry.State, id any, versions []*registry.Version) (*registry.Version, error) {
-	if len(versions) == 0 {
-		if err := r.checkArrived(state, id); err != nil {
-			return nil, err
-		}
-		return nil, registry.Errorf(registry.SchemaNotFound, "Schema %v not found", id)
-	}
-	if v := r.readable(state, versions...); v != nil {
-		return v, nil
-	}
-	_ = r.need(access.Describe, versions[0].Subject) // for the audit log: the response must not name the subject
-	return nil, registry.Errorf(registry.Forbidden, "%s is not authorized to read schema %v: grant Describe on a topic "+
-		"that uses it with `firn acl add`", r.caller.Who.Principal, id)
+	return r.store.Read(ctx, use)
 }
 
 // Version returns a version of a subject, or registry.Latest. With deleted, it may be soft-deleted.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // maxBodyBytes has room for a schema of 1 MiB as a JSON string, and fits into an RPC.
@@ -29,12 +30,16 @@ type request struct {
 	parameters    url.Values
 	subject, guid string
 	id, number    int32
+	context       string // the prefix for /contexts/NAME in the path
+	qualified     bool   // the path names the context of the subject
 }
 
 func (r *request) bind(pattern, path []string) (err error) {
 	for i, segment := range path {
 		switch pattern[i] {
 		case "{subject}":
+			segment = subjectname.Qualify(r.context, segment)
+			r.qualified = strings.HasPrefix(segment, ":.")
 			r.subject, err = registry.ParseSubject(segment)
 		case "{version}":
 			r.number, err = parseVersion(segment)
@@ -66,11 +71,6 @@ func parseVersion(text string) (int32, error) {
 }
 
 func (r *request) flag(name string) bool { return strings.EqualFold(r.parameters.Get(name), "true") }
-
-// prefix returns the parameter subjectPrefix. The wildcard for all contexts selects the only one.
-func (r *request) prefix() (string, error) {
-	return registry.ParseSubject(strings.TrimPrefix(r.parameters.Get("subjectPrefix"), ":*:"))
-}
 
 // page applies the parameters offset and limit. It never returns nil, which would be encoded as null.
 func page[T any](r *request, list []T) []T {
@@ -132,7 +132,8 @@ func aliased(handle handler) handler {
 			return state.EffectiveConfig(r.subject).Alias, nil
 		})
 		if err == nil && alias != nil && *alias != "" {
-			r.subject, err = registry.ParseSubject(*alias)
+			in, _ := subjectname.Split(r.subject)
+			r.subject, err = registry.ParseSubject(subjectname.Qualify(in, *alias))
 		}
 		if err != nil {
 			return nil, err

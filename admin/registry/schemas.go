@@ -5,19 +5,27 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// getByID uses the parameter subject only to select the context. Deserializers pass the subject of the topic that they
-// read, which need not have the schema.
+// lookup returns the id or GUID of the request, with all that it says about the context.
+func (r *request) lookup() registry.Lookup {
+	subject := subjectname.Qualify(r.context, r.parameters.Get("subject"))
+	return registry.Lookup{ID: r.id, GUID: r.guid, Subject: subject, Topic: r.topic}
+}
+
 func getByID(r *request) (any, error) {
 	if _, err := registry.ParseSubject(r.parameters.Get("subject")); err != nil {
 		return nil, err
 	}
-	v, err := r.ByID(r.ctx, r.id)
+	v, err := r.byID(r.ctx, r.lookup())
 	if err != nil {
 		return nil, err
 	}
-	document, err := r.schemaResponse(&v.Schema, v.GUID())
+	document, err := r.schemaResponse(v)
+	if v.Context() != "" { // clients look for its references in the context of this subject
+		document.Subject, document.Version = v.Subject, v.Number
+	}
 	if err == nil && r.flag("fetchMaxId") {
 		document.MaxID, err = query(r.ctx, &r.Reader, func(state *registry.State) (int32, error) {
 			return state.Stats().HighestID, nil
@@ -26,34 +34,23 @@ func getByID(r *request) (any, error) {
 	return document, err
 }
 
-func getByGUID(r *request) (any, error) {
-	v, err := r.ByGUID(r.ctx, r.guid)
-	if err != nil {
-		return nil, err
-	}
-	return r.schemaResponse(&v.Schema, v.GUID())
-}
-
 type subjectVersion struct {
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
 }
 
 // usesOfID returns the sorted versions of readable subjects that have the request's id.
-func (r *request) usesOfID() ([]subjectVersion, error) {
-	return query(r.ctx, &r.Reader, func(state *registry.State) (uses []subjectVersion, err error) {
-		versions := state.ByID(r.id)
-		for _, v := range versions {
-			if !r.hides(v.Subject) && (!v.Deleted || r.flag("deleted")) {
-				uses = append(uses, subjectVersion{v.Subject, v.Number})
-			}
+func (r *request) usesOfID() (uses []subjectVersion, err error) {
+	versions, err := r.resolve(r.ctx, r.lookup())
+	for _, v := range versions {
+		if !r.hides(v.Subject) && (!v.Deleted || r.flag("deleted")) {
+			uses = append(uses, subjectVersion{v.Subject, v.Number})
 		}
-		slices.SortFunc(uses, func(a, b subjectVersion) int {
-			return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
-		})
-		_, err = r.pick(state, r.id, versions)
-		return uses, err
+	}
+	slices.SortFunc(uses, func(a, b subjectVersion) int {
+		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
+	return uses, err
 }
 
 func listVersionsOfID(r *request) (any, error) {
@@ -70,21 +67,33 @@ func listSubjectsOfID(r *request) (any, error) {
 	return page(r, slices.Compact(subjects)), err
 }
 
+// listIDsOfGUID returns one id for each context, starting with the one that the GUID resolves to.
 func listIDsOfGUID(r *request) (any, error) {
-	v, err := r.ByGUID(r.ctx, r.guid)
+	first, err := r.byID(r.ctx, r.lookup())
 	if err != nil {
 		return nil, err
 	}
-	return []map[string]any{{"context": ".", "id": v.ID}}, nil
+	var ids []map[string]any
+	listed := map[string]bool{}
+	err = r.withState(r.ctx, func(state *registry.State) error {
+		for _, v := range append([]*registry.Version{first}, state.ByGUID(r.guid)...) {
+			if !listed[v.Context()] && r.readable(state, v) != nil {
+				listed[v.Context()] = true
+				ids = append(ids, map[string]any{"context": subjectname.ContextName(v.Context()), "id": v.ID})
+			}
+		}
+		return nil
+	})
+	return ids, err
 }
 
 func listSchemas(r *request) (any, error) {
-	prefix, err := r.prefix()
-	if err != nil {
-		return nil, err
-	}
 	all, err := query(r.ctx, &r.Reader, func(state *registry.State) (all []*registry.Version, _ error) {
-		for _, subject := range slices.DeleteFunc(state.Subjects(prefix, true), r.hides) {
+		subjects, err := r.subjects(state, "", true)
+		if err != nil {
+			return nil, err
+		}
+		for _, subject := range subjects {
 			versions, _ := state.Versions(subject, r.flag("deleted"))
 			if r.flag("latestOnly") && len(versions) > 0 {
 				versions = versions[len(versions)-1:]
@@ -93,7 +102,9 @@ func listSchemas(r *request) (any, error) {
 		}
 		return all, nil
 	})
-	r.parameters.Del("format") // a list parses no schemas
+	if r.parameters.Get("format") != storedFormat {
+		r.parameters.Del("format") // it would parse every schema each time
+	}
 	documents := []*schemaDocument{}
 	for _, v := range page(r, all) {
 		document, _ := r.versionResponse(v)

@@ -5,41 +5,62 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // source reads the cluster's schemas within a node.
 type source struct{ reader *Reader }
 
+// refreshTimeout is how long a known id waits for the leader of _schemas.
+const refreshTimeout = time.Second
+
+// resolve prefers the leader's state, because a node without a listener does not follow deletions by itself.
+func (s source) resolve(ctx context.Context, id schema.ID) ([]*registry.Version, error) {
+	l := registry.Lookup{ID: id.Number, Topic: s.reader.topic}
+	if id.Number == 0 {
+		l.GUID = id.String()
+	}
+	known := s.reader.cached(l)
+	if known == nil {
+		return s.reader.resolve(ctx, l)
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	versions, err := s.reader.resolve(ctx, l)
+	if errors.Is(sourceError(err), schema.ErrUnavailable) {
+		return known, nil
+	}
+	return versions, err
+}
+
 // Schema implements schema.Source.
 func (s source) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
-	if id.Number == 0 {
-		return storedOf(s.reader.ByGUID(ctx, id.String()))
+	versions, err := s.resolve(ctx, id)
+	if err != nil {
+		return schema.Stored{}, sourceError(err)
 	}
-	return storedOf(s.reader.ByID(ctx, id.Number))
+	return storedOf(versions[0], nil)
 }
 
 // Subjects implements schema.Source.
-func (s source) Subjects(ctx context.Context, id schema.ID) ([]string, error) {
-	subjects, err := query(ctx, s.reader, func(state *registry.State) (subjects []string, err error) {
-		key, versions := any(id.Number), state.ByID(id.Number)
-		if id.Number == 0 {
-			key, versions = id, state.ByGUID(id.String())
-		}
-		for _, v := range versions {
-			subjects = append(subjects, v.Subject)
-		}
-		_, err = s.reader.pick(state, key, versions)
-		return subjects, err
-	})
+func (s source) Subjects(ctx context.Context, id schema.ID) (subjects []string, err error) {
+	versions, err := s.resolve(ctx, id)
+	for _, v := range versions {
+		subjects = append(subjects, v.Subject)
+	}
 	slices.Sort(subjects)
 	return slices.Compact(subjects), sourceError(err)
 }
 
 // Versions implements schema.Source.
 func (s source) Versions(ctx context.Context, subject string) (numbers []int, err error) {
+	if subject, err = s.reader.locate(ctx, subject, registry.Latest, true); err != nil {
+		return nil, sourceError(err)
+	}
 	versions, err := s.reader.Versions(ctx, subject, true)
 	for _, v := range versions {
 		numbers = append(numbers, int(v.Number))
@@ -49,22 +70,34 @@ func (s source) Versions(ctx context.Context, subject string) (numbers []int, er
 
 // Version implements schema.Source.
 func (s source) Version(ctx context.Context, subject string, number int) (schema.Stored, error) {
-	return storedOf(s.reader.Version(ctx, subject, int32(number), number != schema.Latest))
+	deleted := number != schema.Latest
+	subject, err := s.reader.locate(ctx, subject, int32(number), deleted)
+	if err != nil {
+		return schema.Stored{}, sourceError(err)
+	}
+	return storedOf(s.reader.Version(ctx, subjectname.Resolve("", subject), int32(number), deleted))
 }
 
-// IDs returns the number and the GUID of every version, so that an export need not look up ids that do not exist.
+// IDs returns the number and the GUIDs of every version, so that an export need not look up ids that do not exist.
 func (s source) IDs(ctx context.Context) ([]schema.ID, error) {
+	if s.reader.linked() {
+		if err := s.reader.store.AwaitSource(ctx); err != nil {
+			return nil, sourceError(err)
+		}
+	}
 	ids, err := query(ctx, s.reader, func(state *registry.State) (ids []schema.ID, _ error) {
 		for _, subject := range state.Subjects("", true) {
 			versions, _ := state.Versions(subject, true) // the subject is listed
 			for _, v := range versions {
 				ids = append(ids, schema.ID{Number: v.ID})
-				if guid, err := schema.ParseID(v.GUID()); err == nil {
-					ids = append(ids, guid)
+				for _, text := range v.GUIDs() {
+					if guid, err := schema.ParseID(text); err == nil {
+						ids = append(ids, guid)
+					}
 				}
 			}
 		}
-		return ids, s.reader.checkArrived(state, nil)
+		return ids, s.reader.checkUploaded(state, 0)
 	})
 	return ids, sourceError(err)
 }

@@ -9,24 +9,27 @@ import (
 )
 
 func listSubjects(r *request) (any, error) {
-	prefix, err := r.prefix()
-	if err != nil {
-		return nil, err
-	}
 	return query(r.ctx, &r.Reader, func(state *registry.State) ([]string, error) {
 		deletedOnly := r.flag("deletedOnly")
-		subjects := slices.DeleteFunc(state.Subjects(prefix, deletedOnly || r.flag("deleted")), r.hides)
+		subjects, err := r.subjects(state, allContexts, deletedOnly || r.flag("deleted"))
 		if deletedOnly {
 			subjects = slices.DeleteFunc(subjects, func(subject string) bool {
 				_, err := state.Version(subject, registry.Latest, false)
 				return err == nil
 			})
 		}
-		return page(r, subjects), nil
+		return page(r, subjects), err
 	})
 }
 
 func listVersions(r *request) (any, error) {
+	if r.topic != "" { // a decoder does not know the context of its topic
+		return inAnyContext(listOwnVersions)(r)
+	}
+	return listOwnVersions(r)
+}
+
+func listOwnVersions(r *request) (any, error) {
 	deletedOnly := r.flag("deletedOnly")
 	versions, err := r.Versions(r.ctx, r.subject, deletedOnly || r.flag("deleted"))
 	var numbers []int32
@@ -111,8 +114,8 @@ func register(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, err := r.schemaResponse(&result.Schema, result.GUID)
-	document.ID, document.Version = result.ID, result.Versions[0]
+	document, err := r.schemaResponse(&registry.Version{Schema: result.Schema})
+	document.ID, document.GUID, document.Version = result.ID, result.GUID, result.Versions[0]
 	return document, err
 }
 

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // The modes.
@@ -60,7 +62,8 @@ func (c Config) over(base Config) Config {
 func (s *State) EffectiveConfig(subject string) Config {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	config := s.configs[subject].over(s.configs[""]).over(Config{Level: "BACKWARD"})
+	context, _ := subjectname.Split(subject)
+	config := s.configs[subject].over(s.configs[context]).over(s.configs[globalContext]).over(Config{Level: "BACKWARD"})
 	config.Alias = s.configs[subject].Alias
 	return config
 }
@@ -71,7 +74,7 @@ func (s *State) Config(subject string) (Config, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	config, set := s.configs[subject]
-	if !set && subject != "" {
+	if _, name := subjectname.Split(subject); !set && name != "" {
 		return config, Errorf(ConfigNotFound, "Subject '%s' has no compatibility level of its own.", subject)
 	}
 	config.Level = effective.Level
@@ -84,6 +87,9 @@ func (s *State) EffectiveMode(subject string) string {
 	defer s.mu.RUnlock()
 	if s.modes[""] == ReadOnlyOverride {
 		return ReadOnlyOverride
+	}
+	if CheckContext(subject) != nil {
+		return ReadOnly
 	}
 	return cmp.Or(s.modes[subject], s.modes[""], ReadWrite)
 }

@@ -51,8 +51,11 @@ type Decision struct {
 }
 
 // Decide returns the records for a change without applying them. The state must have the whole log, and must not
-// change meanwhile. A new id is above lastID and above every id in the log.
+// change meanwhile. A new id is above lastID and above every id of the default context.
 func (s *State) Decide(c Change, lastID int64) (Decision, error) {
+	if err := CheckContext(c.Subject); err != nil {
+		return Decision{}, err
+	}
 	switch c.Operation {
 	case Register:
 		return s.register(c, lastID)

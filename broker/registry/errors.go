@@ -1,6 +1,12 @@
 package registry
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrSourceUnknown means that a linked registry cannot tell whether it has all schemas of its source.
+var ErrSourceUnknown = errors.New("the schemas of the link's source are unknown")
 
 // The error codes of the REST API. The first three digits are the HTTP status.
 const (
@@ -21,6 +27,7 @@ const (
 	NotPermitted          = 42205
 	ReferenceExists       = 42206
 	InvalidSubject        = 42208
+	AmbiguousID           = 42290 // only in firn
 	Forbidden             = 40301
 	StoreError            = 50001
 )

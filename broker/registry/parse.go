@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/protoschema"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 const (
@@ -24,7 +26,7 @@ func (s *State) Parse(schema *Schema) (*format.Schema, error) {
 type parser func(kind, text string, references []format.Reference) (*format.Schema, error)
 
 func (s *State) parse(schema *Schema, parse parser) (*format.Schema, error) {
-	references, err := s.resolve(nil, schema.References, map[string]bool{})
+	references, err := s.resolve(nil, schema.targets(), map[string]bool{})
 	if err != nil {
 		return nil, Errorf(InvalidSchema, "Invalid schema: %v", err)
 	}
@@ -58,7 +60,7 @@ func (s *State) resolve(into []format.Reference, references []Reference, seen ma
 		if err != nil {
 			return nil, fmt.Errorf("version %d of the referenced subject %q does not exist", ref.Version, ref.Subject)
 		}
-		if into, err = s.resolve(into, v.References, seen); err != nil {
+		if into, err = s.resolve(into, v.targets(), seen); err != nil {
 			return nil, err
 		}
 		into = append(into, format.Reference{Name: ref.Name, Text: v.Text})
@@ -87,8 +89,9 @@ func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*ca
 		Type: cmp.Or(schema.Type, format.Avro), Text: schema.Text, Metadata: merge(schema.Metadata),
 		RuleSet: merge(schema.RuleSet),
 	}}
+	c.context, _ = subjectname.Split(subject)
 	for _, ref := range schema.References {
-		v, err := s.Version(ref.Subject, ref.Version, lax && ref.Version != Latest)
+		v, err := s.Version(subjectname.Resolve(c.context, ref.Subject), ref.Version, lax && ref.Version != Latest)
 		if err != nil {
 			return nil, Errorf(InvalidSchema, "Invalid schema: version %d of the referenced subject %q does not exist",
 				ref.Version, ref.Subject)
@@ -99,28 +102,43 @@ func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*ca
 		}
 		c.References = append(c.References, Reference{ref.Name, ref.Subject, v.Number})
 	}
-	parse := format.Parse
-	if lax {
-		parse = format.ParseStored
-	}
-	var err error
-	if c.parsed, err = s.parse(&c.Schema, parse); err != nil && !lax && s.keepsInvalidNames(subject, &c.Schema) {
-		c.parsed, err = s.Parse(&c.Schema)
-	}
-	if err != nil {
+	if err := s.parseCandidate(subject, c, normalize, lax); err != nil {
 		return nil, err
 	}
-	c.Text = c.parsed.Text()
-	c.textSum = sha256.Sum256([]byte(c.Text))
 	if always := s.EffectiveConfig(subject).Normalize; normalize || always != nil && *always {
 		c.normalize()
+	} else {
+		c.setText(c.parsed.Text())
 	}
 	return c, nil
 }
 
+func (s *State) parseCandidate(subject string, c *candidate, normalize, lax bool) (err error) {
+	parse := format.Parse
+	if lax {
+		parse = format.ParseStored
+	}
+	if c.parsed, err = s.parse(&c.Schema, parse); err != nil && !lax && s.keepsInvalidNames(subject, &c.Schema) {
+		c.parsed, err = s.Parse(&c.Schema)
+	}
+	if err != nil || !normalize || c.Type != format.Protobuf || protoschema.IsDescriptor(c.Text) {
+		return err
+	}
+	// Java's serializer sends text, and counts no map entries in message indexes if it asks for normalization. Those
+	// that send descriptors always count them.
+	if c.Text = protoschema.WithoutEntries(c.parsed.Text()); c.Text != c.parsed.Text() {
+		c.parsed, err = s.parse(&c.Schema, parse)
+	}
+	return err
+}
+
 func (c *candidate) normalize() {
-	c.normalized, c.Text, c.References = true, c.parsed.Normalized(), sortedReferences(c.References)
-	c.textSum = sha256.Sum256([]byte(c.Text))
+	c.normalized, c.References = true, sortedReferences(c.References)
+	c.setText(c.parsed.Normalized())
+}
+
+func (c *candidate) setText(text string) {
+	c.Text, c.textSum = text, hash(portable(c.Type, text, c.normalized))
 }
 
 // keepsInvalidNames reports whether an Avro schema follows one that only a more lenient registry would have accepted.
@@ -140,31 +158,23 @@ func sortedReferences(references []Reference) []Reference {
 	}))
 }
 
-// printed has the hashes of a stored text as firn prints it. Another registry may have printed it differently.
-type printed struct{ text, normalized [sha256.Size]byte }
+func (c *candidate) sameReferences(v *Version) bool {
+	if c.normalized {
+		return slices.Equal(sortedReferences(v.targets()), sortedReferences(c.targets()))
+	}
+	return slices.Equal(v.targets(), c.targets())
+}
 
 // sameDefinition reports whether a version has the type, references and text of a candidate.
 func (s *State) sameDefinition(v *Version, c *candidate) bool {
-	references := v.References
-	if c.normalized {
-		references = sortedReferences(references)
-	}
-	if v.Type != c.Type || !slices.Equal(references, c.References) {
+	if v.Type != c.Type || !c.sameReferences(v) {
 		return false
 	}
 	if v.Text == c.Text {
 		return true
 	}
-	sums := v.printed.Load()
-	if sums == nil {
-		parsed, err := s.Parse(&v.Schema)
-		if err != nil {
-			return false
-		}
-		sums = &printed{sha256.Sum256([]byte(parsed.Text())), sha256.Sum256([]byte(parsed.Normalized()))}
-		v.printed.Store(sums)
-	}
-	return c.textSum == sums.text || c.normalized && c.textSum == sums.normalized
+	sums := s.printedOf(v)
+	return sums != nil && (c.textSum == sums.text || c.normalized && c.textSum == sums.normalized)
 }
 
 // find returns the newest of some versions that has the candidate's schema, or nil.
@@ -197,7 +207,7 @@ func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*V
 	if err != nil {
 		return nil, err
 	}
-	for ; ; c.normalize() {
+	for normalize = c.normalized; ; c.normalize() {
 		if v := s.find(versions, c); v != nil {
 			return v, nil
 		}
@@ -207,7 +217,7 @@ func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*V
 			}
 		}
 		if c.normalized {
-			return nil, Errorf(SchemaNotFound, "Schema not found")
+			return s.findOtherForm(versions, c, normalize)
 		}
 	}
 }

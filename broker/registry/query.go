@@ -63,11 +63,18 @@ func (s *State) Version(subject string, number int32, deleted bool) (*Version, e
 	return nil, noSubject(subject)
 }
 
-// ByID returns the versions that have an id, including soft-deleted ones.
-func (s *State) ByID(id int32) []*Version { return lookUp(s, s.byID, id) }
+// ByID returns the versions that have an id in the default context, including soft-deleted ones.
+func (s *State) ByID(id int32) []*Version { return inContext(lookUp(s, s.byID, id), "") }
 
-// ByGUID returns the versions that have a GUID, including soft-deleted ones.
-func (s *State) ByGUID(guid string) []*Version { return lookUp(s, s.byGUID, strings.ToLower(guid)) }
+// ByGUID returns the versions that have a GUID as their own, or else among their GUIDs. It includes soft-deleted ones.
+func (s *State) ByGUID(guid string) []*Version {
+	guid = strings.ToLower(guid)
+	all := lookUp(s, s.byGUID, guid)
+	if own := filter(all, func(v *Version) bool { return v.guid == guid }); len(own) > 0 {
+		return own
+	}
+	return all
+}
 
 // Referrers returns the versions that refer directly to a version, including soft-deleted ones.
 func (s *State) Referrers(v *Version) []*Version { return lookUp(s, s.referrers, v.key()) }

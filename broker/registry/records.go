@@ -3,8 +3,10 @@ package registry
 import (
 	"cmp"
 	"encoding/json"
+	"strings"
 
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // Record is a record of _schemas. A nil value is a tombstone.
@@ -17,6 +19,7 @@ const (
 	keyMode          = "MODE"
 	keyDeleteSubject = "DELETE_SUBJECT"
 	keyClearSubject  = "CLEAR_SUBJECT"
+	keyContext       = "CONTEXT"
 	keyNoop          = "NOOP"
 )
 
@@ -25,6 +28,17 @@ type key struct {
 	Type    string `json:"keytype"`
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
+}
+
+// decodeKey also returns the seq of a key that Redpanda has written.
+func decodeKey(data []byte) (_ key, seq *int64, err error) {
+	var decoded struct {
+		key
+		Seq *int64 `json:"seq"`
+	}
+	err = json.Unmarshal(data, &decoded)
+	decoded.Subject = subjectname.Resolve("", decoded.Subject)
+	return decoded.key, decoded.Seq, err
 }
 
 // bytes returns the key as Confluent's registry spells it. Compaction compares these bytes.
@@ -60,6 +74,7 @@ type schemaValue struct {
 	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
 	Text       string          `json:"schema"`
 	Deleted    bool            `json:"deleted"`
+	MD5        []byte          `json:"md5,omitempty"` // Confluent's GUID, from before it encrypted metadata
 }
 
 // smallValue is the value of a MODE, DELETE_SUBJECT or NOOP record.
@@ -79,7 +94,7 @@ func (v *Version) key() key { return key{keySchema, v.Subject, v.Number} }
 
 func (v *Version) record() Record {
 	value := schemaValue{
-		v.Subject, v.Number, &v.ID, v.guid, v.Type, v.References, v.Metadata, v.RuleSet, v.Text, v.Deleted,
+		v.Subject, v.Number, &v.ID, v.guid, v.Type, v.References, v.Metadata, v.RuleSet, v.Text, v.Deleted, nil,
 	}
 	if v.Type == format.Avro {
 		value.Type = ""
@@ -90,13 +105,21 @@ func (v *Version) record() Record {
 // decodeVersion returns nil for an invalid value.
 func decodeVersion(k key, data []byte) *Version {
 	var value schemaValue
-	if !value.decode(data) || value.ID == nil || k.Subject == "" || k.Version < 1 {
+	context, name := subjectname.Split(k.Subject)
+	if !value.decode(data) || value.ID == nil || name == "" || k.Version < 1 {
 		return nil
 	}
-	return &Version{
+	v := &Version{
 		Schema: Schema{
-			cmp.Or(value.Type, format.Avro), value.Text, value.References, merge(value.Metadata), merge(value.RuleSet),
+			cmp.Or(value.Type, format.Avro), value.Text, value.References, value.Metadata, value.RuleSet, context,
 		},
-		Subject: k.Subject, Number: k.Version, ID: *value.ID, Deleted: value.Deleted, guid: value.GUID,
+		Subject: k.Subject, Number: k.Version, ID: *value.ID, Deleted: value.Deleted, guid: strings.ToLower(value.GUID),
 	}
+	if v.guid == "" && len(value.MD5) == len(digest{}) {
+		v.guid = digest(value.MD5).guid()
+	} else if v.guid == "" && len(v.Metadata)+len(v.RuleSet) > 0 {
+		v.guid = v.confluentGUID() // before merge, because an empty object counts
+	}
+	v.Metadata, v.RuleSet = merge(v.Metadata), merge(v.RuleSet)
+	return v
 }

@@ -112,10 +112,10 @@ func (s *State) checkRegistration(subject string, imports bool, c *candidate, li
 func (s *State) identify(change Change, c *candidate, own []*Version, lastID int64) (*Version, error) {
 	id, known := int64(change.ID), s.ByID(change.ID)
 	if change.ID <= 0 {
-		id, known = max(lastID, int64(s.Stats().HighestID))+1, append(s.identical(&c.Schema), own...)
+		id, known = s.nextID(lastID), append(s.identical(&c.Schema), own...)
 	}
 	switch same := s.find(known, c); {
-	case same != nil && (change.ID > 0 || !s.hasOtherSchema(same.ID, c)):
+	case same != nil && (change.ID > 0 || !s.hasOtherSchema(same.ID, c) && !s.usedElsewhere(same, change.Subject)):
 		return &Version{Schema: same.Schema, Subject: change.Subject, ID: same.ID, guid: same.guid}, nil
 	case change.ID > 0 && len(known) > 0:
 		return nil, Errorf(NotPermitted, "The id %d belongs to another schema, which cannot be overwritten.", id)
@@ -135,7 +135,11 @@ func (s *State) hasOtherSchema(id int32, c *candidate) bool {
 // computed from another layout of the text.
 func (s *State) guidOf(change Change, c *candidate) (string, error) {
 	if change.ID <= 0 || change.GUID == "" {
-		return c.digest().guid(), nil
+		guid := c.confluentGUID()
+		if slices.ContainsFunc(s.ByGUID(guid), func(v *Version) bool { return !v.sameRules(&c.Schema) }) {
+			guid = c.digest().guid() // Confluent's does not cover all of the metadata
+		}
+		return guid, nil
 	}
 	sum, err := hex.DecodeString(strings.ReplaceAll(change.GUID, "-", ""))
 	if err != nil || len(sum) != len(digest{}) {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // Latest is the number that stands for a subject's newest version.
@@ -30,6 +32,8 @@ type Schema struct {
 	References []Reference
 	// Metadata and RuleSet are stored and returned, but not interpreted. Each is a JSON object or nil.
 	Metadata, RuleSet json.RawMessage
+
+	context string // the prefix of its subjects, and of references that have none
 }
 
 // Version is a schema under a subject. It never changes: a soft deletion replaces it.
@@ -41,6 +45,7 @@ type Version struct {
 
 	guid    string
 	printed atomic.Pointer[printed] // set when the text is first compared
+	served  atomic.Pointer[string]  // set when it is first served, unless ServedAsStored
 }
 
 // GUID returns the id of the schema that is the same in every registry.
@@ -58,16 +63,21 @@ func (d digest) guid() string {
 }
 
 func (s *Schema) digest() digest {
-	data := append(make([]byte, 0, 4096), s.Text...) // on the stack for most schemas
+	data := s.appendDefinition(make([]byte, 0, 4096)) // on the stack for most schemas
+	return md5.Sum(append(append(data, s.Metadata...), s.RuleSet...))
+}
+
+func (s *Schema) appendDefinition(data []byte) []byte {
+	data = append(data, s.Text...)
 	for _, ref := range s.References {
 		data = binary.BigEndian.AppendUint32(append(append(data, ref.Name...), ref.Subject...), uint32(ref.Version))
 	}
-	return md5.Sum(append(append(data, s.Metadata...), s.RuleSet...))
+	return data
 }
 
 func (s *Schema) equal(other *Schema) bool {
 	return s.Type == other.Type && s.Text == other.Text && slices.Equal(s.References, other.References) &&
-		s.sameRules(other)
+		s.context == other.context && s.sameRules(other)
 }
 
 func (s *Schema) sameRules(other *Schema) bool {
@@ -79,17 +89,14 @@ const maxSubjectBytes = 1024
 
 // ParseSubject validates a subject, and returns it without the prefix of the default context.
 func ParseSubject(subject string) (string, error) {
-	subject = strings.TrimPrefix(subject, ":.:")
+	subject = subjectname.Resolve("", subject)
 	switch {
 	case len(subject) > maxSubjectBytes:
 		return "", Errorf(InvalidSubject, "A subject can have at most %d bytes.", maxSubjectBytes)
-	case inContext(subject):
-		context, _, _ := strings.Cut(subject[1:], ":")
-		return "", Errorf(InvalidSubject, "The context '%s' is not supported: use the default context '.'.", context)
+	case strings.HasPrefix(subject, ":.:"):
+		return "", Errorf(InvalidSubject, "The subject %q is invalid: name only one context.", subject)
 	case !utf8.ValidString(subject) || strings.ContainsFunc(subject, unicode.IsControl):
 		return "", Errorf(InvalidSubject, "The subject %q is invalid: use UTF-8 without control characters.", subject)
 	}
 	return subject, nil
 }
-
-func inContext(subject string) bool { return strings.HasPrefix(subject, ":.") }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"math"
 	"slices"
 	"sync"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // State is the result of applying the records of _schemas in order. It is safe for concurrent use. Its lock is never
@@ -22,14 +25,16 @@ type State struct {
 	configs   map[string]Config
 	modes     map[string]string
 	spellings map[key][]string // keys in the log that differ from key.bytes
+	contexts  map[string]int   // the number of versions in each but the default
+	sequence  sequence
 	stats     Stats
 }
 
 // Stats are the counts for health and metrics. They include soft-deleted versions.
 type Stats struct {
 	Subjects, Versions int
-	Skipped            int // invalid records, and those of unknown types or other contexts
-	HighestID          int32
+	Skipped            int   // invalid records, and those of unknown types
+	HighestID          int32 // of the default context
 }
 
 // index lists versions in the order in which they were applied.
@@ -51,17 +56,25 @@ func NewState() *State {
 	return &State{
 		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
-		largeParses: make(chan struct{}, maxLargeParses),
+		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{},
 	}
 }
 
-// Apply applies the next record of the log. It keeps no reference to the record's bytes.
-func (s *State) Apply(record Record) {
-	var k key
-	err := json.Unmarshal(record.Key, &k)
+// Apply is ApplyAt for a record whose offset is unknown.
+func (s *State) Apply(record Record) { s.ApplyAt(-1, record) }
+
+// ApplyAt applies the next record of the log. It keeps no reference to the record's bytes.
+func (s *State) ApplyAt(offset int64, record Record) {
+	k, seq, err := decodeKey(record.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil || inContext(k.Subject) || !s.apply(k, record.Value) {
+	switch {
+	case err == nil && len(record.Value) == 0: // Karapace writes empty values as tombstones
+		s.applyTombstone(k)
+	case err == nil && seq != nil && !s.sequence.accepts(*seq, offset):
+	case err == nil && seq != nil && k.Type == keyDeleteSubject: // Redpanda ignores the version in the value
+		s.applySmall(k, smallValue{Version: math.MaxInt32})
+	case err != nil || !s.apply(k, record.Value):
 		s.stats.Skipped++
 		return
 	}
@@ -72,16 +85,13 @@ func (s *State) Apply(record Record) {
 
 // apply reports whether it has understood the record.
 func (s *State) apply(k key, data []byte) bool {
-	if len(data) == 0 { // Karapace writes empty values as tombstones
-		s.applyTombstone(k)
-		return true
-	}
 	switch k.Type {
 	case keySchema:
 		version := decodeVersion(k, data)
 		if version != nil {
 			s.put(version)
-		} else if skipped := new(struct{ ID int32 }); json.Unmarshal(data, skipped) == nil {
+		} else if skipped := new(struct{ ID int32 }); json.Unmarshal(data, skipped) == nil &&
+			CheckContext(k.Subject) == nil {
 			s.stats.HighestID = max(s.stats.HighestID, skipped.ID) // records of other topics may have this id
 		}
 		return version != nil
@@ -110,6 +120,7 @@ func (s *State) applyTombstone(k key) {
 
 func (s *State) applySmall(k key, value smallValue) bool {
 	switch k.Type {
+	case keyContext: // a context exists while it has schemas
 	case keyNoop:
 		s.stats.HighestID = max(s.stats.HighestID, value.HighestID)
 	case keyMode:
@@ -122,9 +133,11 @@ func (s *State) applySmall(k key, value smallValue) bool {
 		}
 	case keyClearSubject:
 		s.clear(k.Subject)
-		if k.Subject == "" {
-			for subject := range s.subjects {
-				s.clear(subject)
+		if context, name := subjectname.Split(k.Subject); name == "" {
+			for subject, versions := range s.subjects {
+				if context == "" || versions[0].context == context {
+					s.clear(subject)
+				}
 			}
 		}
 	default:
@@ -162,13 +175,17 @@ func (s *State) put(v *Version) {
 		s.subjects[v.Subject] = slices.Insert(versions, i, v)
 	}
 	s.byID.add(v.ID, v)
-	s.byGUID.add(v.guid, v)
+	for _, guid := range v.guids(sum) {
+		s.byGUID.add(guid, v)
+	}
+	s.count(v, 1)
 	s.byDigest.add(sum, v)
-	for _, ref := range v.References {
+	for _, ref := range v.targets() {
 		s.referrers.add(key{keySchema, ref.Subject, ref.Version}, v)
 	}
-	s.stats.Versions++
-	s.stats.HighestID = max(s.stats.HighestID, v.ID)
+	if v.context == "" {
+		s.stats.HighestID = max(s.stats.HighestID, v.ID)
+	}
 }
 
 func (s *State) remove(subject string, number int32) {
@@ -185,12 +202,21 @@ func (s *State) remove(subject string, number int32) {
 
 func (s *State) unindex(v *Version) {
 	s.byID.remove(v.ID, v)
-	s.byGUID.remove(v.guid, v)
+	for _, guid := range v.GUIDs() {
+		s.byGUID.remove(guid, v)
+	}
 	s.byDigest.remove(v.digest(), v)
-	for _, ref := range v.References {
+	for _, ref := range v.targets() {
 		s.referrers.remove(key{keySchema, ref.Subject, ref.Version}, v)
 	}
-	s.stats.Versions--
+	s.count(v, -1)
+}
+
+func (s *State) count(v *Version, change int) {
+	s.stats.Versions += change
+	if s.contexts[v.context] += change; v.context == "" || s.contexts[v.context] == 0 {
+		delete(s.contexts, v.context)
+	}
 }
 
 // tombstones returns one for each spelling of a key, since compaction would otherwise bring the value back.

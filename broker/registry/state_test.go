@@ -116,7 +116,7 @@ func TestRecordsOfOtherRegistriesAreRead(t *testing.T) {
 		{"deleted", deletion, "s BACKWARD READWRITE 1=7(deleted); highest 7, skipped 0"},
 		{"cleared", deletion + `{"keytype":"CLEAR_SUBJECT","subject":"s","magic":0}	{"subject":"s"}`, "highest 7, skipped 0"},
 		{"invalid schema", `{"keytype":"SCHEMA","subject":"s","version":2}	{"id":8,"schema":"{"}`, "s BACKWARD READWRITE 1=7 2=8; highest 8, skipped 0"},
-		{"context", `{"keytype":"SCHEMA","subject":":.x:s","version":1}	{"id":9,"schema":"\"long\""}`, "s BACKWARD READWRITE 1=7; highest 7, skipped 1"},
+		{"context", `{"keytype":"SCHEMA","subject":":.x:s","version":1}	{"id":9,"schema":"\"long\""}`, ":.x:s BACKWARD READONLY 1=9; s BACKWARD READWRITE 1=7; highest 7, skipped 0"},
 		{"invalid records", "text\t{}\n" + `{"keytype":"OTHER"}	{}` + "\n" + `{"keytype":"SCHEMA","subject":"s","version":1}	{}`, "s BACKWARD READWRITE 1=7; highest 7, skipped 3"},
 	} {
 		if got := logOf(parseRecords(foreignVersion + c.more)...).String(); got != c.want {

@@ -192,7 +192,7 @@ func (p *position) applyBatch(records *record.Iterator, batch record.Batch) erro
 	}
 	for records.Next() {
 		if records.Offset() >= p.offset {
-			p.state.Apply(registry.Record{Key: records.Record().Key, Value: records.Record().Value})
+			p.state.ApplyAt(records.Offset(), registry.Record{Key: records.Record().Key, Value: records.Record().Value})
 		}
 	}
 	return records.Err()

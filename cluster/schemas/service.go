@@ -48,6 +48,8 @@ type Options struct {
 	ReplicationFactor int16
 	// Checkpointed returns once the bucket has a topic's current settings.
 	Checkpointed func(context.Context, kafka.TopicID) error
+	// SourceEnd returns the last stable offset of _schemas at the source of a link.
+	SourceEnd func(context.Context, *image.Link) (int64, error)
 }
 
 // Service is the schema registry of one node. Its methods return errors of type *registry.Error.

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,8 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return nil
 			}
 		}
-		if err := s.checkWritable(); err != nil {
+		// A leader of an earlier release would not check the context.
+		if err := cmp.Or(s.checkWritable(), registry.CheckContext(change.Subject)); err != nil {
 			return err
 		}
 		result, err = s.forward(ctx, change)

@@ -21,6 +21,7 @@ import (
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 const (
@@ -31,11 +32,14 @@ const (
 	// maxResponseBytes has room for the largest schema, and for the names of 100 000 subjects.
 	maxResponseBytes = 16 << 20
 
+	// ambiguousCode is the error code for ErrAmbiguous.
+	ambiguousCode = 42290
+
 	mediaType = "application/vnd.schemaregistry.v1+json"
 )
 
 // TopicHeader names the topic whose records a client decodes. A read replica then responds with the schemas of that
-// topic's source. Other registries ignore it.
+// topic's source, and the topic selects among contexts. Other registries ignore it.
 const TopicHeader = "Firn-Topic"
 
 // ErrNoRoute is an ErrUnavailable for a wrong URL, or a registry that lacks a part of the API.
@@ -96,7 +100,7 @@ func (e *ResponseError) Is(target error) bool {
 	case http.StatusForbidden:
 		return target == ErrForbidden || target == ErrUnavailable
 	case http.StatusConflict, http.StatusUnprocessableEntity:
-		return false
+		return target == ErrAmbiguous && e.Code == ambiguousCode
 	}
 	return target == ErrUnavailable
 }
@@ -244,6 +248,9 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 
 // Schema implements Source.
 func (c *Client) Schema(ctx context.Context, id ID) (Stored, error) {
+	if id.Global && slices.ContainsFunc(c.config.URLs, func(u string) bool { return strings.Contains(u, "/ccompat/") }) {
+		return Stored{}, fmt.Errorf("%w: it is a global id, and this API of Apicurio's takes content ids", ErrNotFound)
+	}
 	found, path := Stored{ID: id.Number}, "/schemas/ids/"
 	if id.Number == 0 {
 		found.GUID, path = id.String(), "/schemas/guids/"
@@ -257,23 +264,22 @@ func (c *Client) Schema(ctx context.Context, id ID) (Stored, error) {
 
 // Subjects implements Source.
 func (c *Client) Subjects(ctx context.Context, id ID) (subjects []string, err error) {
+	query := "?deleted=true"
 	if id.Number == 0 {
 		var numbers []struct {
 			Context string
 			ID      int32
 		}
 		err := c.Get(ctx, "/schemas/guids/"+id.String()+"/ids", &numbers)
-		for _, number := range numbers {
-			if number.Context == "." || number.Context == "" {
-				id = ID{Number: number.ID}
-			}
-		}
-		if err != nil || id.Number == 0 {
+		if err != nil || len(numbers) == 0 {
 			return nil, err
+		}
+		if id = (ID{Number: numbers[0].ID}); len(numbers) > 1 || strings.Trim(numbers[0].Context, ".") != "" {
+			query += "&subject=" + url.QueryEscape(subjectname.ContextPrefix(numbers[0].Context))
 		}
 	}
 	var versions []Reference
-	if err := c.Get(ctx, "/schemas/ids/"+id.String()+"/versions?deleted=true", &versions); err != nil {
+	if err := c.Get(ctx, "/schemas/ids/"+id.String()+"/versions"+query, &versions); err != nil {
 		return nil, err
 	}
 	for _, version := range versions {

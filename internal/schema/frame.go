@@ -27,6 +27,7 @@ var errMessageIndex = errors.New("it has no valid message index")
 type ID struct {
 	Number int32
 	GUID   [uuidBytes]byte
+	Global bool // the number is from Apicurio's header
 }
 
 // String returns the number or the GUID as the REST API writes it.
@@ -66,8 +67,8 @@ type Frame struct {
 	indexes  []byte // the rest of the header
 }
 
-// Unframe finds the schema id of a key or value: in the value of the record's last KeyHeader or ValueHeader, which may
-// be nil, or else in a prefix. Other binary data may start like a prefix. A null key or value has no schema.
+// Unframe finds the schema id of a key or value: in the value of the record's Header, which may be nil, or else in a
+// prefix. Other binary data may start like a prefix. A null key or value has no schema.
 func Unframe(data, header []byte) (Frame, bool) {
 	if data == nil {
 		return Frame{}, false
@@ -78,6 +79,9 @@ func Unframe(data, header []byte) (Frame, bool) {
 	}
 	if id, found := leadingNumber(header); found {
 		return Frame{ID: id, Payload: data, inHeader: true, indexes: header[numberBytes:]}, true
+	}
+	if id, found := globalID(header); found {
+		return Frame{ID: id, Payload: data, inHeader: true}, true
 	}
 	if id, found := leadingNumber(data); found {
 		return Frame{ID: id, Payload: data[numberBytes:]}, true

@@ -3,8 +3,10 @@ package schema
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // Load parses a schema with all that it references, as leniently as its registry may have.
@@ -24,7 +26,10 @@ func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, er
 // first use of a name wins.
 func appendReferences(ctx context.Context, dst []format.Reference, source Source, from Stored, seen map[Reference]bool,
 ) ([]format.Reference, error) {
+	_, name := subjectname.Split(from.Subject)
+	in := strings.TrimSuffix(from.Subject, name) // an explicit default context overrides that of the registry's URL
 	for _, reference := range from.References {
+		reference.Subject = subjectname.Qualify(in, reference.Subject)
 		key := Reference{Name: reference.Name}
 		if from.Type == "" || from.Type == format.Avro { // Avro ignores the name, so unrelated references may share it
 			key.Subject = reference.Subject
@@ -39,6 +44,7 @@ func appendReferences(ctx context.Context, dst []format.Reference, source Source
 		if err != nil {
 			return nil, fmt.Errorf("version %d of %s: %w", reference.Version, reference.Subject, explain(err))
 		}
+		found.Subject = reference.Subject
 		if dst, err = appendReferences(ctx, dst, source, found, seen); err != nil {
 			return nil, err
 		}

@@ -3,6 +3,7 @@ package schema
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -59,6 +60,12 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 // so data that starts with a field's tag instead of valid indexes is the file's first message.
 func (f Frame) MessageIn(file *protoschema.Schema) (named protoreflect.MessageDescriptor, data []byte, err error) {
 	const smallestTag = 1 << 3
+	if f.ID.Global {
+		if named = file.Only(); named == nil {
+			err = errors.New("the schema has several messages, and Apicurio's header does not select one")
+		}
+		return named, f.Payload, err
+	}
 	indexes, data, err := f.Message(nil)
 	if err == nil {
 		named, err = file.Message(indexes)

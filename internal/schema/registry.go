@@ -15,7 +15,7 @@ const (
 	maxSchemas = 1000
 	// lookupTimeout is how long a search stands still for a registry that does not answer.
 	lookupTimeout = 5 * time.Second
-	// rest is how long a failure is remembered.
+	// rest is how long a response is remembered. A schema can be deleted, and its id imported for another.
 	rest = 30 * time.Second
 	// maxMisses in one rest end the asking: binary data that begins with a zero may look like a million ids.
 	maxMisses = 100
@@ -47,16 +47,22 @@ type Registry struct {
 	turn       chan struct{} // holds one during a look-up, so that many readers cause one
 
 	mu       sync.Mutex // guards the fields below; a leaf
-	known    map[ID]decoder
+	known    map[ID]knownSchema
 	missed   map[ID]error // since restEnds - rest
 	away     error        // likewise: why no id is asked for
 	restEnds time.Time
 	subjects map[ID]knownSubjects
 }
 
+// knownSchema is used after it expires only while the registry is unavailable.
+type knownSchema struct {
+	decode  decoder
+	expires time.Time
+}
+
 // New returns a decoder that caches the schemas of a source.
 func New(source Source) *Registry {
-	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]decoder{}, missed: map[ID]error{}}
+	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]knownSchema{}, missed: map[ID]error{}}
 }
 
 // NewReversible is New for JSON that may be encoded again. It names the branch of an Avro union whose records have the
@@ -103,16 +109,24 @@ func (r *Registry) decoder(ctx context.Context, id ID) (decoder, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err() // which says nothing about the registry
 	}
-	r.remember(id, found, err)
-	return found, err
+	if found = r.remember(id, found, err); found != nil {
+		return found, nil
+	}
+	return nil, err
 }
 
 // recall gives neither a decoder nor an error if the registry has to be asked.
 func (r *Registry) recall(id ID) (decoder, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if found := r.known[id]; found != nil || time.Now().After(r.restEnds) {
-		return found, nil
+	known, now := r.known[id], time.Now()
+	switch {
+	case now.Before(known.expires):
+		return known.decode, nil
+	case now.After(r.restEnds):
+		return nil, nil
+	case known.decode != nil && (r.away != nil || r.missed[id] != nil):
+		return known.decode, nil
 	}
 	if err := r.missed[id]; err != nil {
 		return nil, err
@@ -120,15 +134,19 @@ func (r *Registry) recall(id ID) (decoder, error) {
 	return nil, r.away
 }
 
-func (r *Registry) remember(id ID, found decoder, err error) {
+// remember stores the result of a look-up, and returns the decoder to use, or nil.
+func (r *Registry) remember(id ID, found decoder, err error) decoder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
 		if len(r.known) == maxSchemas {
 			clear(r.known)
 		}
-		r.known[id] = found
-		return
+		r.known[id] = knownSchema{found, time.Now().Add(rest)}
+		return found
+	}
+	if !errors.Is(err, ErrUnavailable) {
+		delete(r.known, id)
 	}
 	if now := time.Now(); now.After(r.restEnds) {
 		clear(r.missed)
@@ -141,6 +159,7 @@ func (r *Registry) remember(id ID, found decoder, err error) {
 	case len(r.missed) == maxMisses:
 		r.away = errors.New("registry lookups are paused after too many unknown schema ids")
 	}
+	return r.known[id].decode
 }
 
 // isOutage reports whether the lookup of any other id would fail, too.
@@ -156,6 +175,8 @@ func explain(err error) error {
 		return err
 	case errors.Is(err, ErrNotFound):
 		return ErrNotFound
+	case errors.Is(err, ErrAmbiguous):
+		return ErrAmbiguous
 	case errors.Is(err, ErrForbidden):
 		return &ResponseError{Status: response.Status, Message: ErrForbidden.Error()}
 	}

@@ -42,6 +42,7 @@ var stored = map[string]sr.Schema{
 type fakeRegistry struct {
 	requests atomic.Int64
 	down     atomic.Bool
+	empty    atomic.Bool
 }
 
 func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -52,7 +53,7 @@ func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case name != "firn" || password != "of:a-test":
 		w.WriteHeader(http.StatusUnauthorized)
-	case !known:
+	case !known || f.empty.Load():
 		http.Error(w, `{"error_code":40403,"message":"no such schema"}`, http.StatusNotFound)
 	default:
 		json.NewEncoder(w).Encode(found)
@@ -144,6 +145,24 @@ func TestARegistryThatHangsCostsOneWaitAndKnownSchemasGoOn(t *testing.T) {
 		fake.down.Store(false)
 		if time.Sleep(rest + time.Second); !decodes(framed(6, "")) {
 			t.Error("the registry is not asked again")
+		}
+	})
+}
+
+func TestAKnownSchemaOutlivesAnOutageButNotItsDeletion(t *testing.T) {
+	withRegistry(t, "firn:of:a-test", func(t *testing.T, r *Registry, fake *fakeRegistry) {
+		for _, c := range []struct{ down, empty bool }{{}, {down: true}, {empty: true}} {
+			fake.down.Store(c.down)
+			fake.empty.Store(c.empty)
+			time.Sleep(rest + time.Second)
+			for range 2 {
+				if _, err := r.Decode(t.Context(), framed(3, "{}")); (err != nil) != c.empty {
+					t.Errorf("%+v: %v", c, err)
+				}
+			}
+		}
+		if asked := fake.requests.Load(); asked != 3 {
+			t.Errorf("%d requests", asked)
 		}
 	})
 }

@@ -16,6 +16,9 @@ var (
 	ErrUnavailable = errors.New("the registry is unavailable")
 	// ErrForbidden is an ErrUnavailable that need not apply to other schemas.
 	ErrForbidden = errors.New("the registry denies access")
+	// ErrAmbiguous means that firn's registry has several schemas that a record's id may stand for.
+	ErrAmbiguous = errors.New("the registry has different schemas with this id; if they are in different contexts, " +
+		"append /contexts/NAME to its URL")
 	// ErrLogin is an ErrUnavailable for missing or wrong credentials.
 	ErrLogin = errors.New("authentication failed")
 )

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -16,7 +17,7 @@ type knownSubjects struct {
 // errors reveal nothing about the schema.
 func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 	if _, err := r.decoder(ctx, id); err != nil { // which limits the requests for unknown ids
-		if isOutage(err) {
+		if isOutage(err) || errors.Is(err, ErrAmbiguous) {
 			return nil, err
 		}
 		return nil, ctx.Err()
@@ -35,6 +36,8 @@ func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 		return nil, ctx.Err()
 	case err == nil:
 		known = knownSubjects{names: names}
+	case errors.Is(err, ErrNotFound):
+		known = knownSubjects{}
 	case known.names == nil: // known subjects stay valid while the registry is down
 		known.err = explain(err)
 	}

@@ -74,7 +74,7 @@ func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes i
 			r := it.Record()
 			kept := columns.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 			for key, value := range r.Headers() {
-				if string(key) == schema.KeyHeader || string(key) == schema.ValueHeader {
+				if schema.IsHeader(string(key)) {
 					kept.Headers = append(kept.Headers, columns.Header{Key: bytes.Clone(key), Value: bytes.Clone(value)})
 					maxBytes -= len(key) + len(value)
 				}

@@ -84,12 +84,14 @@ func qualifiedKey(r *rewrite.Reader, row int64, key []byte, scratch *columns.Row
 		return nil, err
 	}
 	values := scratch.Leaves[names+1].Cells
-	for i, name := range slices.Backward(scratch.Leaves[names].Cells) {
-		if i < len(values) && string(scratch.Bytes(name)) == schema.KeyHeader {
-			if frame, framed := schema.Unframe(key, scratch.Bytes(values[i])); framed {
-				return qualified(frame.ID, key), nil
+	for _, header := range [...]string{schema.KeyHeader, schema.ApicurioHeader(schema.KeyHeader)} {
+		for i, name := range slices.Backward(scratch.Leaves[names].Cells) {
+			if i < len(values) && string(scratch.Bytes(name)) == header {
+				if frame, framed := schema.Unframe(key, scratch.Bytes(values[i])); framed {
+					return qualified(frame.ID, key), nil
+				}
+				break
 			}
-			break
 		}
 	}
 	return nil, nil

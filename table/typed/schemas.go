@@ -80,7 +80,7 @@ func (s *Schemas) get(ctx context.Context, id schema.ID) (*compiled, error) {
 
 // fetch returns a schema, schema.ErrNotFound, or an error that ends the run.
 func (s *Schemas) fetch(ctx context.Context, id schema.ID) (stored schema.Stored, err error) {
-	if len(s.listed) > 0 && (id.Number != 0 || s.listsGUIDs) && !s.listed[id] {
+	if len(s.listed) > 0 && (id.Number != 0 || s.listsGUIDs) && !s.listed[schema.ID{Number: id.Number, GUID: id.GUID}] {
 		return stored, schema.ErrNotFound
 	}
 	switch stored, err = s.source.Schema(ctx, id); {

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
 	"github.com/firnlog/firn/internal/schema/jsontree"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // subjects returns the subjects whose versions shape the table, and the sampled types of each.
@@ -39,6 +40,12 @@ func (s *Sample) subjectOf(topic string, t *usedType) (string, error) {
 	own := []string{topic + "-value"} // as by TopicNameStrategy, TopicRecordNameStrategy and RecordNameStrategy
 	if record := cmp.Or(string(t.name), t.schema.record); record != "" {
 		own = append(own, topic+"-"+record, record)
+	}
+	if len(names) > 0 { // they are all in one context
+		in, _ := subjectname.Split(names[0])
+		for i := range own {
+			own[i] = in + own[i]
+		}
 	}
 	if at := slices.IndexFunc(own, func(name string) bool { return slices.Contains(names, name) }); at >= 0 {
 		return own[at], nil

@@ -59,6 +59,7 @@ func (c *Checker) Run(ctx context.Context, l *image.Link) Report {
 	r := run{Checker: c, findings: findings{}, link: l, image: c.Image(), client: client, report: Report{Bytes: -1}}
 	if r.checkOptions() && r.checkSource(ctx) {
 		r.checkRecords(ctx)
+		r.checkSchemas(ctx)
 		r.checkSettings()
 		r.checkGroups(ctx)
 		r.checkSecurity(ctx)

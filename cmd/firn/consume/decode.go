@@ -131,6 +131,10 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 		f.registries[record.Topic] = schema.NewReversible(d.client.ForTopic(record.Topic))
 	}
 	decoded, err := f.registries[record.Topic].Decode(d.ctx, frame)
+	if other, found := frame.Instead(err); found {
+		frame = other
+		decoded, err = f.registries[record.Topic].Decode(d.ctx, frame)
+	}
 	if err == nil && decoded.Kind == schema.JSONSchema {
 		decoded.JSON, err = oneLine(decoded.JSON)
 	} else if decoded.Replaced {

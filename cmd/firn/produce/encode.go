@@ -32,7 +32,7 @@ type encoder struct {
 
 	session *cli.Session
 	source  *schema.Client // nil until it is needed
-	named   map[records.Schema]*schema.Encoder
+	named   map[inputSchema]*schema.Encoder
 }
 
 // encodedField is what the command line says about keys or about values.
@@ -78,7 +78,7 @@ func (e *encoder) check(given func(flag string) bool, format string) error {
 
 // start loads the schemas of the command line, so that a wrong one fails before any input is read.
 func (e *encoder) start(session *cli.Session) (err error) {
-	e.session, e.named = session, map[records.Schema]*schema.Encoder{}
+	e.session, e.named = session, map[inputSchema]*schema.Encoder{}
 	for _, field := range []*encodedField{&e.keys, &e.values} {
 		if field.version == "" {
 			continue
@@ -126,8 +126,14 @@ func (e *encoder) load(id schema.ID, stored schema.Stored, message string) (*sch
 	return schema.NewEncoder(id, parsed, message)
 }
 
+// inputSchema is a schema that a line of the input names. The topic selects the context of its id.
+type inputSchema struct {
+	records.Schema
+	topic string
+}
+
 // forInput returns the encoder for a schema that a line of the input names.
-func (e *encoder) forInput(named records.Schema) (found *schema.Encoder, err error) {
+func (e *encoder) forInput(named inputSchema) (found *schema.Encoder, err error) {
 	if found = e.named[named]; found != nil {
 		return found, nil
 	}
@@ -140,7 +146,7 @@ func (e *encoder) forInput(named records.Schema) (found *schema.Encoder, err err
 	if err := e.connect(); err != nil {
 		return nil, err
 	}
-	stored, err := e.source.Schema(e.session.Ctx, id)
+	stored, err := e.source.ForTopic(named.topic).Schema(e.session.Ctx, id)
 	if err == nil {
 		found, err = e.load(id, stored, named.Message)
 	}
@@ -172,7 +178,7 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 		return text, nil
 	}
 	if chosen == nil {
-		if chosen, err = e.forInput(*named); err != nil {
+		if chosen, err = e.forInput(inputSchema{*named, record.Topic}); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
@@ -190,7 +196,9 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 	}
 	// A header from the input would override the new id.
 	if header := chosen.Header(); !slices.Equal(header, schema.Header(record, f.header)) {
-		record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool { return h.Key == f.header })
+		record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool {
+			return h.Key == f.header || h.Key == schema.ApicurioHeader(f.header)
+		})
 		if header != nil {
 			record.Headers = append(record.Headers, kgo.RecordHeader{Key: f.header, Value: header})
 		}

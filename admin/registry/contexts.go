@@ -1,0 +1,67 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+// allContexts starts a subjectPrefix that applies in every context.
+const allContexts = ":*:"
+
+func listContexts(r *request) (any, error) {
+	return query(r.ctx, &r.Reader, func(state *registry.State) (names []string, _ error) {
+		for _, prefix := range state.Contexts() {
+			if prefix == "" || len(slices.DeleteFunc(state.Subjects(prefix, true), r.hides)) > 0 {
+				names = append(names, subjectname.ContextName(prefix))
+			}
+		}
+		return page(r, names), nil
+	})
+}
+
+// subjects returns the readable subjects that match the parameter subjectPrefix, or else a default prefix.
+func (r *request) subjects(state *registry.State, prefix string, deleted bool) ([]string, error) {
+	if r.parameters.Has("subjectPrefix") || r.context != "" {
+		prefix = r.parameters.Get("subjectPrefix")
+	}
+	prefix, everywhere := strings.CutPrefix(prefix, allContexts)
+	prefix, err := registry.ParseSubject(subjectname.Qualify(r.context, prefix))
+	wanted, start := subjectname.Split(prefix)
+	if everywhere = everywhere && r.context == ""; everywhere {
+		prefix = ""
+	}
+	return slices.DeleteFunc(state.Subjects(prefix, deleted), func(subject string) bool {
+		in, name := subjectname.Split(subject)
+		return !everywhere && in != wanted || !strings.HasPrefix(name, start) || r.hides(subject)
+	}), err
+}
+
+// inAnyContext looks for a subject in the other contexts if the request names none, and the default lacks it.
+func inAnyContext(handle handler) handler {
+	return func(r *request) (_ any, err error) {
+		if !r.qualified {
+			if r.subject, err = r.locate(r.ctx, r.subject, cmp.Or(r.number, registry.Latest), r.flag("deleted")); err != nil {
+				return nil, err
+			}
+		}
+		return handle(r)
+	}
+}
+
+// locate is State.Locate. For the decoder of a topic it applies only to that topic's subjects, so that a missing
+// reference is not taken from another context.
+func (r *Reader) locate(ctx context.Context, subject string, number int32, deleted bool) (string, error) {
+	if r.topic != "" && subjectname.Topic(subject) != r.topic || r.hides(subject) {
+		return subject, nil
+	}
+	err := r.withState(ctx, func(state *registry.State) error {
+		subject = state.Locate(subject, number, deleted)
+		return nil
+	})
+	return subject, err
+}

@@ -1,0 +1,116 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+// Problem is a way in which firn does not serve the topic of another registry as that registry does.
+type Problem int
+
+// The problems.
+const (
+	Unreadable    Problem = iota // a record is invalid, or has an unknown type
+	OutOfSequence                // firn applies a record that Redpanda ignores
+	Overwritten                  // a record gives a version another id or schema
+	Unparsable                   // a schema is invalid, of an unknown type, or lacks a reference
+	DuplicateID                  // an id has different schemas in one context
+	SharedID                     // a topic does not tell which context's schema an id stands for
+	Encrypted                    // metadata or records need keys that are not in the topic
+)
+
+// Audit finds the problems of a topic.
+type Audit struct {
+	state    *State
+	found    map[Problem][]string
+	replaced map[key][]*Version
+}
+
+// NewAudit returns the audit of an empty topic.
+func NewAudit() *Audit { return &Audit{NewState(), map[Problem][]string{}, map[key][]*Version{}} }
+
+// Apply takes the next record, with its offset at the source.
+func (a *Audit) Apply(offset int64, record Record) {
+	s := a.state
+	k, _, _ := decodeKey(record.Key)
+	skipped, order := s.stats.Skipped, s.sequence
+	before, _ := s.Version(k.Subject, k.Version, true)
+	s.ApplyAt(offset, record)
+	switch after, _ := s.Version(k.Subject, k.Version, true); {
+	case s.stats.Skipped > skipped:
+		a.add(Unreadable, fmt.Sprint("offset ", offset))
+	case s.sequence != order && !s.sequence.aligned:
+		a.add(OutOfSequence, fmt.Sprint("offset ", offset))
+	case after == nil:
+		delete(a.replaced, k)
+	case before != nil && before != after:
+		a.replaced[k] = append(a.replaced[k], before)
+	}
+}
+
+func (a *Audit) add(problem Problem, name string) { a.found[problem] = append(a.found[problem], name) }
+
+// Contexts returns the names of the contexts other than the default.
+func (a *Audit) Contexts() (names []string) {
+	for _, prefix := range a.state.Contexts()[1:] {
+		names = append(names, subjectname.ContextName(prefix))
+	}
+	return names
+}
+
+// Finish parses all schemas, and returns the offsets or versions that have each problem.
+func (a *Audit) Finish(ctx context.Context) (map[Problem][]string, error) {
+	for _, versions := range a.state.byID {
+		byContext := map[string][]Problem{}
+		for _, v := range versions {
+			if err := ctx.Err(); err != nil {
+				return a.found, err
+			}
+			if _, known := byContext[v.context]; !known {
+				byContext[v.context] = a.problemsOfID(v)
+			}
+			for _, problem := range slices.Concat(byContext[v.context], a.problemsOfVersion(v)) {
+				a.add(problem, fmt.Sprintf("%s:%d (id %d)", v.Subject, v.Number, v.ID))
+			}
+		}
+	}
+	return a.found, nil
+}
+
+func (a *Audit) problemsOfID(v *Version) []Problem {
+	if _, err := a.state.Resolve(Lookup{ID: v.ID, Subject: v.context}); err != nil {
+		return []Problem{DuplicateID}
+	}
+	if _, err := a.state.Parse(&v.Schema); err != nil {
+		return []Problem{Unparsable}
+	}
+	return nil
+}
+
+func (a *Audit) problemsOfVersion(v *Version) (problems []Problem) {
+	s := a.state
+	differs := func(old *Version) bool { return old.ID != v.ID || !s.sameMeaning(old, v) }
+	if slices.ContainsFunc(a.replaced[v.key()], differs) {
+		problems = append(problems, Overwritten)
+	}
+	// A subject without a topic can be used in any topic, unless it is only an import.
+	topic := subjectname.Topic(v.Subject)
+	competes := func(other *Version) bool {
+		return other.context != v.context && (topic == "" || topic == subjectname.Topic(other.Subject)) &&
+			!s.sameMeaning(v, other)
+	}
+	if len(s.contexts) > 0 && (topic != "" || len(s.Referrers(v)) == 0) && slices.ContainsFunc(s.byID[v.ID], competes) {
+		problems = append(problems, SharedID)
+	}
+	encrypts := func(r rule) bool { return strings.HasPrefix(r.Type, "ENCRYPT") }
+	rules := decodeObject[ruleSet](v.RuleSet)
+	if v.Property("__enc__") != "" ||
+		rules != nil && (len(rules.EncodingRules) > 0 || slices.ContainsFunc(rules.all(), encrypts)) {
+		problems = append(problems, Encrypted)
+	}
+	return problems
+}

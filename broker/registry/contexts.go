@@ -1,0 +1,68 @@
+package registry
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+// globalContext has the settings that apply to all contexts.
+const globalContext = ":.__GLOBAL:"
+
+// CheckContext rejects a change outside the default context.
+func CheckContext(subject string) error {
+	if context, _ := subjectname.Split(subject); context != "" {
+		return Errorf(InvalidSubject, "The context '%s' is read-only: write to the default context '.'.",
+			subjectname.ContextName(context))
+	}
+	return nil
+}
+
+// Contexts returns the sorted prefixes of the contexts that have schemas, starting with "" for the default.
+func (s *State) Contexts() []string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return append([]string{""}, slices.Sorted(maps.Keys(s.contexts))...)
+}
+
+// Locate returns an unqualified subject in the first context that has a version of it, or else unchanged.
+func (s *State) Locate(subject string, number int32, deleted bool) string {
+	for _, context := range s.Contexts() {
+		if _, err := s.Version(context+subject, number, deleted); err == nil {
+			return context + subject
+		}
+	}
+	return subject
+}
+
+// nextID skips the ids of other contexts, whose records would become ambiguous.
+func (s *State) nextID(lastID int64) int64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	id := max(lastID, int64(s.stats.HighestID)) + 1
+	for id <= math.MaxInt32 && len(s.byID[int32(id)]) > 0 {
+		id++
+	}
+	return id
+}
+
+// usedElsewhere reports whether a subject's topic has a version's id for another schema, in any context.
+func (s *State) usedElsewhere(v *Version, subject string) bool {
+	return slices.ContainsFunc(lookUp(s, s.byID, v.ID), func(other *Version) bool {
+		return subjectname.Topic(other.Subject) == subjectname.Topic(subject) && !s.sameMeaning(v, other)
+	})
+}
+
+// Context returns the prefix of the schema's context, or "" for the default.
+func (s *Schema) Context() string { return s.context }
+
+// targets returns the references with the subjects that they stand for.
+func (s *Schema) targets() []Reference {
+	targets := slices.Clone(s.References)
+	for i := range targets {
+		targets[i].Subject = subjectname.Resolve(s.context, targets[i].Subject)
+	}
+	return targets
+}

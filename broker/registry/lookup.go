@@ -1,0 +1,112 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+// Lookup asks for the schema of a record. Each context has its own ids, and a record does not name its context.
+type Lookup struct {
+	ID   int32
+	GUID string // replaces ID
+	// Subject is what a deserializer passes: a subject, which need not have the schema, a context, or both.
+	Subject string
+	// Topic is that of the record. With it, no context is preferred to another that fits as well.
+	Topic string
+}
+
+// String returns the id or the GUID.
+func (l Lookup) String() string { return cmp.Or(l.GUID, strconv.Itoa(int(l.ID))) }
+
+// Match is the result of a Lookup.
+type Match struct {
+	Versions []*Version // of one context, including soft-deleted ones; all decode a record alike
+	// Final is false if a record of _schemas that the state has yet to apply could be a better match.
+	Final bool
+}
+
+// Resolve returns the versions that a record's id stands for. It fails if they have different schemas.
+func (s *State) Resolve(l Lookup) (Match, error) {
+	all := lookUp(s, s.byID, l.ID)
+	if l.GUID != "" {
+		all = s.ByGUID(l.GUID)
+	}
+	slices.SortStableFunc(all, func(a, b *Version) int { return cmp.Compare(a.context, b.context) })
+	best, final := s.narrow(l, all)
+	if len(best) == 0 {
+		return Match{}, nil
+	}
+	first := best[0]
+	differs := func(v *Version) bool { return !s.sameMeaning(first, v) }
+	if i := slices.IndexFunc(best, differs); i >= 0 && best[i].context != first.context {
+		return Match{}, Errorf(AmbiguousID, "The id %s stands for different schemas in several contexts: append "+
+			"/contexts/NAME to the registry's URL.", l)
+	} else if i >= 0 && l.GUID == "" { // a GUID does not cover the type, so an Avro and a JSON schema can share one
+		return Match{}, Errorf(AmbiguousID, "The id %s stands for different schemas in several subjects: add the "+
+			"parameter subject, or permanently delete the wrong version.", l)
+	}
+	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final}, nil
+}
+
+// narrow returns the versions that fit a lookup best. They are sorted by context.
+func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
+	context, name := subjectname.Split(l.Subject)
+	named := name != l.Subject
+	if within := inContext(all, context); (named || name+l.Topic == "") && (l.GUID == "" || len(within) > 0) {
+		all, final = within, true
+	}
+	own := filter(all, func(v *Version) bool {
+		return v.Subject[len(v.context):] == name || l.Topic != "" && subjectname.Topic(v.Subject) == l.Topic
+	})
+	contexts := s.Contexts()
+	switch {
+	case len(own) > 0 && l.Topic != "":
+		return own, true
+	case len(own) > 0:
+		return inContext(own, own[0].context), true
+	case final || len(all) == 0 || len(contexts) == 1 || l.GUID != "" && l.Topic != "":
+		return all, true
+	case l.GUID != "":
+		return inContext(all, all[0].context), true
+	case l.Topic == "":
+		return inContext(all, ""), false
+	}
+	contexts = slices.DeleteFunc(contexts, func(context string) bool {
+		return len(lookUp(s, s.subjects, context+l.Topic+"-key"))+len(lookUp(s, s.subjects, context+l.Topic+"-value")) == 0
+	})
+	return filter(all, func(v *Version) bool { return len(contexts) == 0 || slices.Contains(contexts, v.context) }), false
+}
+
+func filter(versions []*Version, keep func(*Version) bool) (kept []*Version) {
+	for _, v := range versions {
+		if keep(v) {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+func inContext(versions []*Version, context string) []*Version {
+	return filter(versions, func(v *Version) bool { return v.context == context })
+}
+
+// sameMeaning reports whether two versions differ at most in their layout, metadata and rules.
+func (s *State) sameMeaning(a, b *Version) bool {
+	if a.Type != b.Type {
+		return false
+	}
+	if a.Text != b.Text {
+		if x, y := s.printedOf(a), s.printedOf(b); x == nil || y == nil || x.normalized != y.normalized {
+			return false
+		}
+	}
+	if a.context == b.context && slices.Equal(a.References, b.References) {
+		return true
+	}
+	x, errA := s.resolve(nil, sortedReferences(a.targets()), map[string]bool{})
+	y, errB := s.resolve(nil, sortedReferences(b.targets()), map[string]bool{})
+	return errA == nil && errB == nil && slices.Equal(x, y)
+}

@@ -1,0 +1,89 @@
+package registry
+
+import (
+	"crypto/sha256"
+	"slices"
+
+	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/protoschema"
+)
+
+// printed has the hashes of a stored text as firn serves it. Another registry may have printed it differently.
+type printed struct {
+	text, normalized [sha256.Size]byte
+	unindexed        [sha256.Size]byte // of normalized, whichever message indexes it has
+}
+
+// portable returns a printed schema in the form that compilers accept.
+func portable(kind, text string, normalized bool) string {
+	if kind != format.Protobuf {
+		return text
+	}
+	return protoschema.Portable(text, normalized)
+}
+
+func hash(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
+
+// printedOf returns nil for a version that does not parse.
+func (s *State) printedOf(v *Version) *printed {
+	if sums := v.printed.Load(); sums != nil {
+		return sums
+	}
+	parsed, err := s.Parse(&v.Schema)
+	if err != nil {
+		return nil
+	}
+	normalized := portable(v.Type, parsed.Normalized(), true)
+	sums := &printed{text: hash(portable(v.Type, parsed.Text(), false)), normalized: hash(normalized)}
+	if v.Type == format.Protobuf {
+		sums.unindexed = hash(protoschema.WithoutPlaceholders(normalized))
+	}
+	v.printed.Store(sums)
+	return sums
+}
+
+// ServedAsStored reports whether Served returns the schema's own text.
+func (s *Schema) ServedAsStored() bool {
+	return s.Type != format.Protobuf || protoschema.IsPortable(s.Text)
+}
+
+// Served returns the text of a version for clients. It is the stored one, unless protoc would reject that.
+func (s *State) Served(v *Version) string {
+	if text := v.served.Load(); text != nil {
+		return *text
+	}
+	if v.ServedAsStored() {
+		return v.Text
+	}
+	text := v.Text
+	if parsed, err := s.Parse(&v.Schema); err == nil {
+		text = portable(v.Type, parsed.Text(), false)
+	}
+	v.served.Store(&text)
+	return text
+}
+
+// findOtherForm returns the version that is the .proto file of a normalized candidate's descriptor, or the reverse. The
+// two number their nested messages differently. If that could select a wrong one, the client must have asked for
+// normalization, as with Confluent's registry.
+func (s *State) findOtherForm(versions []*Version, c *candidate, normalize bool) (*Version, error) {
+	notFound := Errorf(SchemaNotFound, "Schema not found")
+	if c.Type != format.Protobuf {
+		return nil, notFound
+	}
+	wanted := hash(protoschema.WithoutPlaceholders(portable(c.Type, c.Text, true)))
+	for _, v := range slices.Backward(versions) {
+		if !c.sameReferences(v) || (c.Metadata != nil || c.RuleSet != nil) && !v.sameRules(&c.Schema) {
+			continue
+		}
+		if sums := s.printedOf(v); sums == nil || sums.unindexed != wanted {
+			continue
+		}
+		if stored, err := s.Parse(&v.Schema); err == nil && (normalize || !stored.Protobuf().Confuses(c.parsed.Protobuf())) {
+			return v, nil
+		}
+		notFound = Errorf(SchemaNotFound, "Schema not found: version %d has the same messages, but other indexes for those "+
+			"that are nested after a map. Register this schema, or set normalize if no record has such a type.", v.Number)
+	}
+	return nil, notFound
+}

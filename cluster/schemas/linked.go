@@ -1,0 +1,44 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// sourceTimeout is below the five seconds for which decoders wait, so that they learn the cause.
+const sourceTimeout = 3 * time.Second
+
+// AwaitSource returns once the state has all schemas that the source of a linked topic had at the call. Its error is a
+// part of a sentence.
+func (s *Service) AwaitSource(ctx context.Context) error {
+	topic := s.topic()
+	if topic == nil || !topic.Linked() {
+		return nil
+	}
+	name := topic.Link.Name
+	link, found := s.options.Metadata.Image().Link(name)
+	if !found || topic.Link.State == image.LinkStopped {
+		return fmt.Errorf("%w, because the copy has stopped; see `firn link status %s`", registry.ErrSourceUnknown, name)
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	end, err := s.options.SourceEnd(ctx, link)
+	if err != nil { // its text describes the source, which not every client may know
+		return fmt.Errorf("%w, because it does not respond; see `firn link status %s`, and retry later or promote %s",
+			registry.ErrSourceUnknown, name, topic.Name)
+	}
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
+		if at, err := s.catchUp(ctx); err == nil && at.offset >= end {
+			return nil
+		}
+		if retry.Sleep(ctx, backoff.Next()) != nil {
+			return fmt.Errorf("link %s has not copied %s up to offset %d; retry later", name, topic.Name, end)
+		}
+	}
+}

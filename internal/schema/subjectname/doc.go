@@ -1,0 +1,3 @@
+// Package subjectname takes apart the names of a schema registry's subjects, such as ":.context:topic-value". The
+// registry and its clients use it. It validates nothing.
+package subjectname
