@@ -23,7 +23,13 @@ var (
 	errNoEvent   = errors.New(`the value is not a Debezium change event: it has no "op"`)
 	errTextAfter = errors.New(`"after" is a string, as in events from MongoDB, which are not supported`)
 	errNoAfter   = errors.New(`the event has no object in "after"`)
+	errNoRow     = errors.New("which changes no row")
 )
+
+// IsNoChange reports whether the reason for a dead letter shows that the record was not meant to change a row.
+func IsNoChange(reason error) bool {
+	return errors.Is(reason, errNoRow) || errors.Is(reason, errNoEvent)
+}
 
 // openEnvelope reads a change event, which is valid JSON, and returns its row. That is nil unless the event sets one.
 func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
@@ -41,6 +47,8 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 			op = value
 		case `"after"`:
 			after = value
+		case `"source"`:
+			e.readSource(value)
 		case `"ts_ms"`:
 			processed(value, time.Millisecond)
 		case `"ts_us"`:
@@ -69,7 +77,7 @@ func (e *Event) apply(op []byte) (setsRow bool, err error) {
 	case "":
 		return false, errNoEvent
 	default:
-		return false, fmt.Errorf(`the event has "op":%.20s, which changes no row`, op)
+		return false, fmt.Errorf(`the event has "op":%.20s, %w`, op, errNoRow)
 	}
 	return false, nil
 }

@@ -29,8 +29,17 @@ type Event struct {
 	Unavailable []string
 	// Processed is when Debezium processed the event, in Unix nanoseconds, or 0.
 	Processed int64
+	// Source names the table of a change event, as Debezium names its topic by default. It may be empty.
+	Source []byte
+	// LSN is the position of a change in PostgreSQL's log, or 0. It stays the same if Debezium repeats the event.
+	LSN int64
+	// Row and Key are what the schemas of a change event say about its table. They may be nil.
+	Row, Key *Shape
+	// KeyZeros are the members of keys that mean the same as their absence. Each is the quoted names of its path,
+	// followed by its value. A decoder never removes one.
+	KeyZeros map[string]bool
 
-	row *Schema // of the value; nil if it has none
+	row, key *Schema // nil if there is none
 }
 
 // Decoder decodes one record at a time. With neither option set, it changes nothing.
@@ -68,7 +77,7 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 }
 
 func (d *Decoder) begin(record *columns.Record) *Event {
-	d.event = Event{Record: *record, Unavailable: d.event.Unavailable[:0]}
+	d.event = Event{Record: *record, Unavailable: d.event.Unavailable[:0], Source: d.event.Source[:0]}
 	return &d.event
 }
 
@@ -90,6 +99,7 @@ func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error)
 		if payload, err = e.openEnvelope(payload); err != nil {
 			return nil, err
 		}
+		e.Row, e.Key = e.row.Shape(), e.key.Shape()
 	case payload[0] != '{':
 		return nil, errNoStruct
 	}
@@ -125,7 +135,7 @@ func (d *Decoder) decodeKey() error {
 		d.key.Reset()
 		d.plain = s.appendPlain(d.plain[:0], payload)
 		_ = json.Compact(&d.key, d.plain) // it is valid
-		*key = d.key.Bytes()
+		*key, d.event.key = d.key.Bytes(), s
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// Schema is a schema as Connect's JSON converter writes it. Defaults are ignored, so a null stays null.
+// Schema is a schema as Connect's JSON converter writes it. A null stays null, whatever the default.
 type Schema struct {
 	Type       string                     `json:"type"`
 	Name       string                     `json:"name"`  // of a logical type
@@ -21,6 +21,8 @@ type Schema struct {
 	Keys       *Schema                    `json:"keys"`
 	Values     *Schema                    `json:"values"`
 	Parameters map[string]json.RawMessage `json:"parameters"`
+	Optional   json.RawMessage            `json:"optional"`
+	Default    json.RawMessage            `json:"default"`
 	// Plain replaces Type for a value that is written as columns.Rows reads it. It has no children.
 	Plain columns.Column `json:"-"`
 
@@ -29,6 +31,7 @@ type Schema struct {
 	unit    time.Duration // of a count
 	byField map[string]*Schema
 	whole   *columns.Column // see declared
+	shape   *Shape
 
 	precision, scale int // of a decimal
 }
@@ -198,7 +201,7 @@ func (s *Schema) after() *Schema {
 // Share makes a resolved schema safe for use by several decoders.
 func (s *Schema) Share() {
 	if s.declared(); s.after() != nil {
-		s.after().declared()
+		s.after().Shape()
 	}
 }
 

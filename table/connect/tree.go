@@ -21,6 +21,9 @@ func (d *Decoder) DecodeTree(record *columns.Record) (*Event, error) {
 	processed("ts_ms", time.Millisecond)
 	processed("ts_us", time.Microsecond)
 	processed("ts_ns", time.Nanosecond)
+	if source := t.Member(0, "source"); source != 0 {
+		e.readTreeSource(t, source)
+	}
 	op, after := t.Member(0, "op"), t.Member(0, "after")
 	if op == 0 {
 		return nil, errNoEvent

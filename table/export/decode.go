@@ -27,7 +27,11 @@ func (e *Export) schemas(ctx context.Context, l Layout) (*typed.Schemas, error) 
 // decoder returns what turns a plan's records into those that columns.Rows reads.
 func (p *Plan) decoder(ctx context.Context, schemas *typed.Schemas) upsert.Decoder {
 	if schemas != nil {
-		return schemas.Decoder(ctx, p.typedOptions())
+		options := p.typedOptions()
+		if p.Layout.Upserts() {
+			options.KeySubject = p.Topic + "-key"
+		}
+		return schemas.Decoder(ctx, options)
 	}
 	return &connect.Decoder{Schemas: p.Layout.Schema == SchemaConnect, Debezium: p.Layout.Mode == ModeDebezium}
 }

@@ -76,6 +76,9 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if err := x.filterDeadLetters(ctx, dead); err != nil {
 		return 0, err
 	}
+	if err := e.Table.forgetRemovals(ctx); err != nil {
+		return 0, err
+	}
 	for _, prefix := range []string{"data/", "metadata/", LedgerFolder + "/"} {
 		if _, err := objectstore.Purge(ctx, e.Work().Bucket, prefix, nil); err != nil {
 			return 0, err

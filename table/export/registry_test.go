@@ -127,19 +127,22 @@ func TestDebeziumInAvroFollowsNewKeySchemasAndRenamedFields(t *testing.T) {
 	w.checkOrders(`{"id":0} 0 large 0`, `{"id":1} 9 large 7`)
 }
 
+// A late run decodes only the keys again.
 func TestALateRunKeepsRowsWhoseSchemaWasDeleted(t *testing.T) {
-	w := newKeyedWorld(t, 1)
-	registry := w.useRegistry()
-	w.policy = Compaction{Compacts: true}
-	w.put(0, "old", registry.Avro("events-value", typedtest.Record(orderV1))(fields{"n": 1, "note": "a"}))
-	w.export()
-	registry.Stored[0].Text = ""
-	w.logs[0].end++
-	w.put(0, "new", registry.Avro("events-value", typedtest.Record(orderV2))(fields{"n": 2, "remark": "b", "more": 7}))
-	if result := w.export(); len(result.Gaps) != 1 {
-		t.Errorf("got %+v", result)
+	for deleted, gaps := range []int{1, 0} { // that of the key, or of the value
+		w := newKeyedWorld(t, 1)
+		registry := w.useRegistry()
+		w.policy = Compaction{Compacts: true}
+		w.put(0, registry.Avro("events-key", `"int"`)(5), registry.Avro("events-value", typedtest.Record(orderV1))(fields{"n": 1, "note": "a"}))
+		w.export()
+		registry.Stored[deleted].Text = ""
+		w.logs[0].end++
+		w.put(0, "new", registry.Avro("events-value", typedtest.Record(orderV2))(fields{"n": 2, "remark": "b", "more": 7}))
+		if result := w.export(); len(result.Gaps) != gaps {
+			t.Errorf("got %+v", result)
+		}
+		w.checkOrders("5 1 a 0", "new 2 b 7")
 	}
-	w.checkOrders("new 2 b 7", "old 1 a 0")
 }
 
 func TestNumbersAsKeysStayBinaryWhenTheyLookLikeSchemaIDs(t *testing.T) {

@@ -15,6 +15,8 @@ type Source interface {
 	// Read visits the committed batches of records that reach into a range, in order. A batch is valid until visit
 	// returns. Offsets that are deleted end the read with a *GapError.
 	Read(ctx context.Context, r Reading, visit func(record.Batch) error) error
+	// Ends returns the current last stable offset of each partition. Only upserts of a compacted topic need them.
+	Ends(ctx context.Context) (map[int32]int64, error)
 }
 
 // Reading is what to read.

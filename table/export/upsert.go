@@ -11,26 +11,16 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/rewrite"
 	"github.com/firnlog/firn/table/spill"
-	"github.com/firnlog/firn/table/typed"
 	"github.com/firnlog/firn/table/upsert"
 )
 
 var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by " +
 	"key: use `firn export TOPIC`")
-
-// errLostSchema ends a second reading of a topic: the table may have a row for a record that can no longer be decoded.
-var errLostSchema = errors.New("a schema is not in the registry")
-
-// Compaction is how a topic's cleanup policy removes tombstones.
-type Compaction struct {
-	Compacts, Deletes bool          // cleanup.policy
-	DeleteRetention   time.Duration // delete.retention.ms
-}
 
 // Upserts reports whether the table has the newest row of each key, and not a row for each record.
 func (l Layout) Upserts() bool { return l.Mode == ModeUpsert || l.Mode == ModeDebezium }
@@ -67,9 +57,12 @@ type upsertJob struct {
 	job
 	changes *upsert.Changes
 	totals  Totals
-	again   bool    // it reads the topic from its start, and has written the dead letters
+	history *historyFile
 	records int64   // of the current range
 	sparse  []Range // those that had fewer records than offsets
+
+	next          int64 // the offset after the last record of the current range
+	transactional bool  // the last batch is, so a marker may follow
 }
 
 // upsert reads, writes and commits a plan of a table that has the newest row of each key.
@@ -85,11 +78,15 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	defer u.close()
 	u.decoder = plan.decoder(ctx, schemas)
 	e.Progress.Planned.Add(sumBytes(plan.Ranges()))
-	err = u.readAll(ctx, plan.Ranges())
-	defer func() { u.changes.Close() }()
+	current, err := u.begin(ctx)
+	if err != nil {
+		return Totals{}, err
+	}
+	defer u.changes.Close()
+	err = u.readPlan(ctx)
 	gaps := u.totals.Gaps
-	if u.totals.Misfits = u.changes.TakeMisfits(); err == nil {
-		err = u.checkTombstones(ctx)
+	if u.totals.Add(Totals{Misfits: u.changes.TakeMisfits()}); err == nil {
+		err = u.checkCompaction(ctx, current)
 	}
 	if err := e.checkRead(ctx, plan, Totals{Gaps: gaps}, err); err != nil {
 		return Totals{}, err
@@ -97,6 +94,9 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	u.totals.Gaps = slices.Concat(plan.Gaps, u.totals.Gaps)
 	totals, err := e.Table.commit(ctx, plan, func(table *iceberg.Table) (*iceberg.Change, Totals, error) {
 		result, err := u.changes.Prepare(ctx, table)
+		if err == nil {
+			err = u.history.write(ctx, result.Learnt)
+		}
 		if err != nil {
 			return nil, Totals{}, err
 		}
@@ -105,7 +105,11 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 		for _, file := range result.Add {
 			totals.Bytes += file.Size
 		}
-		return &iceberg.Change{Add: result.Add, Remove: result.Remove}, totals, nil
+		totals.Misfits = slices.Clone(totals.Misfits)
+		totals.Add(Totals{Misfits: result.Marked})
+		change := &iceberg.Change{Add: result.Add, Remove: result.Remove}
+		addMisfits(change, table, result.Cleared)
+		return change, totals, nil
 	})
 	if err == nil {
 		e.Progress.Files.Add(int64(totals.Files))
@@ -113,45 +117,87 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	return totals, err
 }
 
-// readAll starts a new sort, and reads some ranges into it.
-func (u *upsertJob) readAll(ctx context.Context, ranges []Range) error {
-	layout := u.plan.Layout
-	u.changes = upsert.New(upsert.Options{
-		Columns: u.plan.Columns, Topic: u.plan.Topic, Decoder: u.decoder,
+// begin starts the sort. It returns a time before which no tombstone can have been missed.
+func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
+	plan, table := u.plan, u.Table.loaded
+	before, _, err := positionOf(table)
+	if err != nil {
+		return current, err
+	}
+	options := upsert.Options{
+		Columns: plan.Columns, Topic: plan.Topic, Decoder: u.decoder,
 		Files: rewrite.Rewriter{
-			FS: u.FS, Scratch: u.Scratch, Compression: layout.Compression, Prefix: u.plan.ID + "-",
+			FS: u.FS, Scratch: u.Scratch, Compression: plan.Layout.Compression, Prefix: plan.ID + "-",
 		},
-		RewriteFiles: layout.Deletes == DeletesRewrite, ReplaceAll: u.again,
-	})
+		RewriteFiles: plan.Layout.Deletes == DeletesRewrite, RememberRemovals: plan.Partitions > 1,
+		From: before.next.offsets(), NewFields: newFields(table, plan.Columns),
+		IgnoreAlterations: plan.Layout.FillDefaults == "false",
+		HasMarks:          slices.ContainsFunc(MisfitsOf(table), func(m columns.Misfit) bool { return m.Kind != "" }),
+	}
+	for _, lost := range plan.Table.Diverged {
+		options.From[lost.Partition] = lost.From
+	}
+	if u.history = u.Table.historyFile(); options.RememberRemovals || plan.Layout.Mode == ModeDebezium {
+		if options.History, err = u.history.read(ctx); err != nil {
+			return current, err
+		}
+	}
+	if u.changes = upsert.New(options); plan.Table.Previous == "" {
+		return time.Now(), nil
+	}
+	return time.UnixMilli(before.plannedMs), nil
+}
+
+// readPlan reads the plan's records into the sort, and writes their dead letters.
+func (u *upsertJob) readPlan(ctx context.Context) error {
 	u.divert = u.add
+	ranges := u.plan.Ranges()
 	slices.SortFunc(ranges, func(a, b Range) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
 	})
-	next := 0
-	for read, err := range limit.Ordered(ctx, limit.Window[Range]{Items: 1 + u.Overlap}, limit.Each(ranges), u.open) {
-		r := ranges[next]
-		if next, u.records = next+1, 0; err == nil {
-			err = u.read(r, read)
-		}
-		if err == nil && u.made.Dead > 0 {
-			err = u.publish(ctx, u.plan.deadKey(r), &u.dead)
-		}
-		if err != nil {
-			return fmt.Errorf("export %s: %w", r, err)
-		}
-		if u.again && len(u.made.Gaps) > 0 { // their rows would be removed
-			return fmt.Errorf("%s were deleted while the topic was read again: repeat the export", u.made.Gaps[0])
-		}
-		if u.again {
-			continue
-		}
+	return u.readRanges(ctx, ranges, func(r Range) error {
+		u.skipTo(r.Partition, r.To)
 		u.totals.Add(u.made.Totals)
 		u.Progress.Rows.Add(u.records)
 		if r.Bytes = 0; u.records < r.To-r.From && len(u.made.Gaps) == 0 {
 			u.sparse = append(u.sparse, r)
 		}
+		if u.made.Dead > 0 {
+			return u.publish(ctx, u.plan.deadKey(r), &u.dead)
+		}
+		return nil
+	})
+}
+
+// readRanges passes the records of some ranges to u.divert, and calls done after each range.
+func (u *upsertJob) readRanges(ctx context.Context, ranges []Range, done func(Range) error) error {
+	next := 0
+	for read, err := range limit.Ordered(ctx, limit.Window[Range]{Items: 1 + u.Overlap}, limit.Each(ranges), u.open) {
+		r := ranges[next]
+		if next, u.records, u.next = next+1, 0, r.From; err == nil {
+			err = u.read(r, func(visit func(record.Batch, Range) error) ([]Range, error) {
+				return read(func(batch record.Batch, wanted Range) error {
+					u.transactional = u.transactional && batch.BaseOffset() > u.next
+					defer func() { u.transactional = batch.IsTransactional() && batch.NextOffset() == u.next }()
+					return visit(batch, wanted)
+				})
+			})
+		}
+		if err == nil {
+			err = done(r)
+		}
+		if err != nil {
+			return fmt.Errorf("export %s: %w", r, err)
+		}
 	}
 	return nil
+}
+
+// skipTo reports the offsets without records before an offset, unless they are the marker of a transaction.
+func (u *upsertJob) skipTo(partition int32, offset int64) {
+	if offset > u.next+1 || offset > u.next && !u.transactional {
+		u.changes.Missing(partition, offset)
+	}
 }
 
 func (u *upsertJob) open(ctx context.Context, r Range) (rangeReader, error) {
@@ -161,79 +207,19 @@ func (u *upsertJob) open(ctx context.Context, r Range) (rangeReader, error) {
 }
 
 func (u *upsertJob) add(r *columns.Record) error {
-	u.records++
+	u.skipTo(r.Partition, r.Offset)
+	u.records, u.next, u.transactional = u.records+1, r.Offset+1, false
 	reason, err := u.changes.Add(r)
-	switch {
-	case u.again && errors.Is(reason, schema.ErrNotFound):
-		return errLostSchema
-	case reason == nil || u.again && !typed.EndsRun(reason):
+	if reason == nil {
 		return err
+	}
+	if u.plan.Layout.Mode == ModeDebezium && !connect.IsNoChange(reason) {
+		u.made.Misfits = columns.AddMisfit(u.made.Misfits, columns.Misfit{
+			Kind: columns.Unapplied, Values: 1,
+			Advice: "the events are dead letters: remove the reason that they give, and take an incremental snapshot",
+		})
 	}
 	return u.reject(r, reason)
-}
-
-// checkTombstones handles tombstones that compaction may have removed before they were read. That takes an offset
-// without a record, and more than delete.retention.ms since the table was last current.
-func (u *upsertJob) checkTombstones(ctx context.Context) error {
-	if u.plan.Table.Previous == "" || len(u.sparse)+len(u.totals.Gaps)+len(u.plan.Gaps) == 0 {
-		return nil
-	}
-	before, _, err := positionOf(u.Table.loaded)
-	if err != nil {
-		return err
-	}
-	policy, err := Compaction{}, errors.ErrUnsupported
-	if u.Compaction != nil {
-		policy, err = u.Compaction(ctx)
-	}
-	if err != nil {
-		return fmt.Errorf("read the topic's cleanup policy, to check for missed tombstones: %w", err)
-	}
-	if !policy.Compacts || time.Since(time.UnixMilli(before.plannedMs)) < policy.DeleteRetention {
-		return nil
-	}
-	var all []Range
-	if !policy.Deletes {
-		if all, err = u.wholeTopic(ctx); err != nil {
-			return err
-		}
-	}
-	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
-	if all != nil {
-		u.note("%s: reading the whole topic again", late)
-		u.again = true
-		planned := u.changes
-		if err := u.readAll(ctx, all); !errors.Is(err, errLostSchema) {
-			planned.Close()
-			return err
-		}
-		u.note("the topic has records whose schemas are not in the registry, so the table keeps its rows")
-		u.changes.Close()
-		u.changes = planned
-	}
-	if len(u.sparse) > 0 {
-		u.note("%s: the table may keep rows of deleted keys, and the affected offsets count as a gap", late)
-		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
-	}
-	return nil
-}
-
-// wholeTopic returns all offsets up to the plan's end. It returns nil if a partition's first records were deleted, as
-// under an earlier cleanup policy: the table may have their only copy.
-func (u *upsertJob) wholeTopic(ctx context.Context) (all []Range, err error) {
-	for partition, next := range u.plan.Next[u.plan.TopicID] {
-		all = append(all, Range{Partition: partition, To: next})
-	}
-	for gaps, err := range limit.Ordered(ctx, limit.Window[Range]{Items: glancesAtATime}, limit.Each(all),
-		func(ctx context.Context, r Range) ([]Range, error) {
-			first := Reading{Range: Range{Partition: r.Partition, To: min(r.To, 1)}, Glance: true}
-			return readPastGaps(ctx, u.Source, first, func(record.Batch, Range) error { return nil })
-		}) {
-		if err != nil || len(gaps) > 0 {
-			return nil, err
-		}
-	}
-	return all, nil
 }
 
 // deleteUnused deletes the files of a committed plan's other attempts, which can never be committed. If it fails, they

@@ -38,3 +38,17 @@ func (b *Brokers) Compaction(ctx context.Context) (c export.Compaction, err erro
 	}
 	return c, nil
 }
+
+// Ends implements export.Source.
+func (t *Topic) Ends(ctx context.Context) (map[int32]int64, error) {
+	if t.Brokers == nil {
+		return nil, errors.New("listing the end offsets requires a broker")
+	}
+	listed, err := kadm.NewClient(t.Brokers.Client).ListCommittedOffsets(ctx, t.Brokers.Topic)
+	if err = errors.Join(err, listed.Error()); err != nil {
+		return nil, fmt.Errorf("list the end offsets: %w", err)
+	}
+	ends := map[int32]int64{}
+	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
+	return ends, nil
+}

@@ -40,6 +40,7 @@ type avroType struct {
 	size     int         // in bytes, or the cost of a record
 	children []*avroType // fields, branches, the element, or key and value
 	symbols  []string
+	defaults []any                   // of the fields
 	source   *columns.SourceType     // of the datum that is read
 	declared *columns.SourceType     // for its column
 	convert  func(r *reader, at int) // completes the datum of a logical type; may be nil
@@ -144,6 +145,7 @@ func (c *avroCompiler) define(node *avro.SchemaNode) *avroType {
 	default:
 		for i := range node.Fields {
 			field := &node.Fields[i]
+			t.defaults = append(t.defaults, field.Default)
 			t.children = append(t.children, c.compile(&field.Type, namespace))
 			c.origin++
 			t.source.Members = append(t.source.Members, columns.Member{

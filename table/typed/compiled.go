@@ -39,6 +39,7 @@ type root struct {
 	json    *connect.Schema     // always a struct
 	row     *columns.SourceType // the struct for Avro and Protobuf
 	wrapped bool                // the value is the struct's field wholeValue
+	shapes  shapes              // for Avro and Protobuf
 }
 
 func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*compiled, error) {
@@ -62,12 +63,12 @@ func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*
 }
 
 func newRoot(t *columns.SourceType) *root {
-	if t.Type == columns.Struct {
-		return &root{row: t}
+	r := &root{row: t, wrapped: t.Type != columns.Struct}
+	if r.wrapped {
+		r.row = &columns.SourceType{Type: columns.Struct, Members: []columns.Member{{Name: wholeValue, Type: t}}}
 	}
-	return &root{
-		row: &columns.SourceType{Type: columns.Struct, Members: []columns.Member{{Name: wholeValue, Type: t}}}, wrapped: true,
-	}
+	r.shapes = shapes{key: sync.OnceValue(r.keyShape), row: sync.OnceValue(r.rowShape)}
+	return r
 }
 
 func compileJSON(parsed *jsonschema.Schema) (*root, error) {

@@ -27,6 +27,8 @@ type Options struct {
 	Debezium bool
 	// RawKeys leaves keys unchanged, even if they seem to have a schema id.
 	RawKeys bool
+	// KeySubject is the topic's own subject for keys. If it is set, events have KeyZeros.
+	KeySubject string
 	// TextKeys says that the keys' column is text, so that a Sample has no choice.
 	TextKeys bool
 }
@@ -60,7 +62,19 @@ func (s *Schemas) Decoder(ctx context.Context, options Options) *Decoder {
 
 // Decode returns the event of a record, which is valid until the next call. An error is the reason why the record is a
 // dead letter, unless it EndsRun.
-func (d *Decoder) Decode(record *columns.Record) (_ *connect.Event, err error) {
+func (d *Decoder) Decode(record *columns.Record) (*connect.Event, error) {
+	d.key.shape = nil
+	event, err := d.decode(record)
+	if err != nil {
+		return nil, err
+	}
+	if event.Key, event.KeyZeros = d.key.shape, d.key.zeros; d.options.Debezium && event.Record.Tree != nil {
+		event.Row = d.used.shapes.row()
+	}
+	return event, nil
+}
+
+func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 	r := &d.record
 	*r = *record
 	if frame, framed := keyFrame(r); framed && !d.options.RawKeys {

@@ -162,6 +162,7 @@ func (c *jsonCompiler) object(node *jsontree.Object) *connect.Schema {
 	s, properties := &connect.Schema{Type: "struct"}, objectIn(node, "properties")
 	for _, name := range properties.Keys {
 		if field := c.compile(properties.Values[name]); field != nil {
+			field.Default = jsonDefault(objectIn(properties, name))
 			field.Field, s.Fields = name, append(s.Fields, field)
 		}
 	}

@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"slices"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
 )
 
 // keyText is the memory for the JSON of a key.
@@ -15,7 +18,13 @@ type keyText struct {
 	compact bytes.Buffer
 	members [][2][]byte
 	sorted  []byte
+
+	shape    *connect.Shape // of the last key
+	compared messageSet
+	zeros    map[string]bool
 }
+
+type messageSet map[protoreflect.FullName]bool
 
 func keyFrame(r *columns.Record) (schema.Frame, bool) {
 	return schema.Unframe(r.Key, lastHeader(r, schema.KeyHeader))
@@ -25,10 +34,16 @@ func keyFrame(r *columns.Record) (schema.Frame, bool) {
 // omitted, so that it stays the same if its schema reorders fields or gains an optional one.
 func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 	text, err := d.read(frame)
+	if err == nil {
+		err = d.learnKeyZeros(d.used)
+	}
 	if err != nil {
 		return nil, err
 	}
 	k := &d.key
+	if d.options.Debezium && d.used.json == nil {
+		k.shape = d.used.shapes.key()
+	}
 	if k.compact.Reset(); text == nil {
 		k.compact.Write(d.reader.AppendJSON(k.compact.AvailableBuffer(), 0))
 	} else if err := json.Compact(&k.compact, text); err != nil {

@@ -29,8 +29,18 @@ type Options struct {
 	Files   rewrite.Rewriter
 	// RewriteFiles replaces the files that lose rows, instead of writing delete files for them.
 	RewriteFiles bool
-	// ReplaceAll removes all existing rows, because the changes are the whole topic.
-	ReplaceAll bool
+	// From is the table's position before the run.
+	From map[int32]int64
+	// History is Result.Learnt of the last run. The run modifies it.
+	History History
+	// RememberRemovals is needed if the topic has several partitions.
+	RememberRemovals bool
+	// NewFields had no column before the run. They count as added to a source table that the History does not have.
+	NewFields []string
+	// IgnoreAlterations leaves earlier rows as they are when the columns of their source table change.
+	IgnoreAlterations bool
+	// HasMarks says that earlier runs have marked rows.
+	HasMarks bool
 	// SortBytes is the memory for sorting changes; the other sorts together take less. 0 means 32 MiB.
 	SortBytes int
 }
@@ -41,11 +51,24 @@ type Changes struct {
 	layout      layout
 	rows        *columns.Rows // one at a time
 	sorted      *spill.Sorter // versions by key
-	truncations truncations
-	incomplete  int64  // versions with unavailable fields
-	inherited   []span // the leaves that those may need of an old row
-	added       version
-	entry       []byte
+	nulls       []byte        // an encoded row
+	identity    identity
+	history     History
+	origins     origins
+	truncations []truncation
+	pending     []tableAlterations
+	settled     bool // the history has the run's schemas and truncations
+
+	incomplete int64 // versions with unavailable fields
+	inherited  []int // the leaves that those may need of an old row
+	moves      moves
+
+	holeEnds, lostEnds   map[int32]int64
+	compacted, witnessed bool
+
+	added               version
+	entry, sourceHeader []byte
+	headers             []columns.Header
 
 	prepared *Result
 }
@@ -60,9 +83,12 @@ func New(options Options) *Changes {
 	}
 	c := &Changes{
 		Options: options, layout: newLayout(options.Columns), rows: columns.NewRows(options.Columns, options.Topic),
-		truncations: truncations{},
+		history: options.History.writable(),
+		origins: origins{index: map[originID]int{}, previous: map[string]sighting{}},
+		moves:   moves{byOldKey: map[string][]int{}}, holeEnds: map[int32]int64{}, sourceHeader: []byte(sourceHeader),
 	}
-	c.sorted = c.newSorter(1)
+	c.forgetHoles()
+	c.sorted, c.nulls = c.newSorter(1), c.layout.appendRow(nil, c.rows)
 	return c
 }
 
@@ -82,36 +108,43 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 	}
 	v := &c.added
 	v.place = place{record.Partition, record.Offset, record.Timestamp, event.Processed}
-	v.row, v.unavailable = v.row[:0], v.unavailable[:0]
+	v.remove()
+	v.holeEnd = c.holeBefore(v.place)
 	switch {
 	case event.Truncate:
-		c.truncations[record.Partition] = v.place
+		c.addTruncation(truncation{string(event.Source), v.place})
 		return nil, nil
 	case event.Record.Key == nil:
 		return errNoKey, nil
 	case event.Record.Value != nil:
 		defer c.rows.Reset()
+		if len(event.Source) > 0 {
+			c.nameSource(&event.Record, event.Source)
+		}
 		if reason := c.rows.Add(&event.Record); reason != nil {
 			return reason, nil
 		}
-		v.row = c.layout.appendRow(v.row, c.rows)
+		v.row, v.origin = c.layout.appendRow(v.row, c.rows), c.origins.see(event, v.place, c.rows)
 	}
 	if len(event.Unavailable) > 0 {
 		c.noteUnavailable(event)
 	}
 	c.entry = v.append(c.entry[:0])
-	return nil, c.sorted.Add(event.Record.Key, c.entry)
+	return nil, c.sorted.Add(c.identity.ofEvent(event), c.entry)
 }
 
 func (c *Changes) noteUnavailable(event *connect.Event) {
 	if c.incomplete++; c.incomplete == 1 {
-		c.inherited = []span{{c.layout.other, c.layout.other + 1}}
+		c.inherited = []int{c.layout.other}
 	}
+	c.added.move = c.addMove(event, c.added.place)
 	for _, name := range event.Unavailable {
 		field := c.rows.FieldOf(&event.Record, name)
-		c.added.unavailable = append(c.added.unavailable, unchanged{field: field})
-		if leaves, known := c.layout.fields[field]; known && !slices.Contains(c.inherited, leaves) {
-			c.inherited = append(c.inherited, leaves)
+		c.added.absent = append(c.added.absent, absent{field: field})
+		for _, leaf := range c.layout.fields[field] {
+			if !slices.Contains(c.inherited, leaf) {
+				c.inherited = append(c.inherited, leaf)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,6 +30,7 @@ type lake struct {
 	catalog iceberg.Catalog
 	options Options
 	offset  int64
+	misfits []columns.Misfit
 	pending []columns.Record
 	dead    []string // reasons
 	gets    []string // keys
@@ -59,14 +61,14 @@ func (l *lake) open(fs vfs.FS, scratch string, bucket objectstore.Bucket) {
 	}
 	number(schema, table.Schema().Fields)
 	l.options = Options{
-		Columns: schema, Topic: "t", Decoder: &connect.Decoder{Debezium: true},
+		Columns: schema, Topic: "t", Decoder: &connect.Decoder{Debezium: true}, RememberRemovals: true,
 		Files: rewrite.Rewriter{FS: fs, Scratch: scratch, Compression: "none"},
 	}
 }
 
 // send adds a record for the next run. An empty key or value is null.
-func (l *lake) send(partition int32, timestamp int64, key, value string) {
-	r := columns.Record{Partition: partition, Offset: l.offset, Timestamp: timestamp}
+func (l *lake) send(partition int32, timestamp int64, key, value string, headers ...columns.Header) {
+	r := columns.Record{Partition: partition, Offset: l.offset, Timestamp: timestamp, Headers: headers}
 	if l.offset++; key != "" {
 		r.Key = []byte(key)
 	}
@@ -102,6 +104,13 @@ func (l *lake) change(change iceberg.Change) {
 func (l *lake) commit(c *Changes) *Result {
 	result := must(c.Prepare(l.t.Context(), l.table()))
 	l.change(iceberg.Change{Add: result.Add, Remove: result.Remove})
+	l.options.History = History{}
+	must(0, json.Unmarshal(must(json.Marshal(result.Learnt)), &l.options.History))
+	for _, m := range slices.Concat(result.Marked, result.Cleared) {
+		l.misfits = columns.AddMisfit(l.misfits, m)
+	}
+	l.misfits = slices.DeleteFunc(l.misfits, func(m columns.Misfit) bool { return m.Values == 0 })
+	l.options.From, l.options.HasMarks = map[int32]int64{0: l.offset, 1: l.offset, 2: l.offset}, len(l.misfits) > 0
 	return result
 }
 

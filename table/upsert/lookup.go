@@ -33,7 +33,7 @@ func parseAddress(address []byte) (file int, row int64) {
 
 // markOverlaps builds the filters, and finds the files that may have a key whose old row is needed.
 func (a *attempt) markOverlaps(ctx context.Context) error {
-	if len(a.files) == 0 || a.ReplaceAll && a.incomplete == 0 {
+	if len(a.files) == 0 {
 		return nil
 	}
 	id := a.Columns[slices.IndexFunc(a.Columns, func(c columns.Column) bool { return c.Holds == columns.Key })].ID
@@ -44,12 +44,10 @@ func (a *attempt) markOverlaps(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.changed, a.needsRow = newFilter(a.sorted.Len()), newFilter(a.incomplete)
+	a.changed, a.needsRow = newFilter(a.sorted.Len()), newFilter(a.incomplete+int64(len(a.moves.places)))
 	for rest := a.files; ctx.Err() == nil && k.next(); {
-		if k.last[0].isIncomplete() {
+		if len(k.last) > 0 && k.last[0].isIncomplete() || a.moves.byOldKey[string(k.key)] != nil {
 			a.needsRow.add(k.key)
-		} else if a.ReplaceAll {
-			continue
 		}
 		// This is the least key that is not below these files' lower bounds.
 		for a.changed.add(k.key); len(rest) > 0 && bytes.Compare(rest[0].Lower[id], k.key) <= 0; rest = rest[1:] {
@@ -57,7 +55,12 @@ func (a *attempt) markOverlaps(ctx context.Context) error {
 			rest[0].overlaps = !bounded || bytes.Compare(k.key, upper) <= 0
 		}
 	}
-	return cmp.Or(k.cursor.Err(), ctx.Err())
+	if a.witnessed || len(a.identity.zeros) > 0 { // the bounds are those of the keys' text
+		for i := range a.files {
+			a.files[i].overlaps = true
+		}
+	}
+	return cmp.Or(k.err(), ctx.Err())
 }
 
 // collect adds the live rows of a file whose keys may have changed to a.candidates. The file need not be sorted. Only
@@ -75,7 +78,7 @@ func (a *attempt) collect(ctx context.Context, number int) error {
 		if err != nil {
 			return err
 		}
-		if key.Null || !a.changed.mayHave(key.Bytes) {
+		if key.Null || !a.witnessed && !a.changed.mayHave(a.identity.of(key.Bytes)) {
 			continue
 		}
 		if deleted == nil {
@@ -94,58 +97,21 @@ func (a *attempt) collect(ctx context.Context, number int) error {
 }
 
 // addCandidate adds an entry of the row's address and its version, which has only the cells that may be inherited.
-func (a *attempt) addCandidate(r *rewrite.Reader, file int, row int64, key []byte) (err error) {
-	old := version{row: a.added.row[:0]}
-	if old.place, err = a.placeOf(r, row); err != nil || !a.ReplaceAll && a.truncations.removeOld(old.place) {
+func (a *attempt) addCandidate(r *rewrite.Reader, file int, row int64, key []byte) error {
+	identity := a.identity.of(key)
+	needsRow := a.needsRow.mayHave(identity)
+	if err := a.readOld(r, row, key, needsRow || a.witnessed || len(a.truncations) > 0); err != nil {
 		return err
 	}
-	if a.needsRow.mayHave(key) {
-		defer a.rows.Reset()
-		for _, leaves := range a.inherited {
-			if err := r.Read(row, leaves.first, leaves.end, a.rows); err != nil {
-				return err
-			}
-		}
-		old.row = a.layout.appendRow(old.row, a.rows)
-		a.added.row = old.row
+	if truncated, _ := a.truncates(&a.old); truncated {
+		return nil
 	}
-	a.entry = old.append(appendAddress(a.entry[:0], file, row))
-	return a.candidates.Add(key, a.entry)
-}
-
-// placeOf reads the partition and timestamp of a row. One that another engine has inserted may have neither.
-func (a *attempt) placeOf(r *rewrite.Reader, row int64) (place, error) {
-	partition, err := r.Scalar(row, a.layout.partition)
-	if err != nil {
-		return place{}, err
-	}
-	timestamp, err := r.Scalar(row, a.layout.timestamp)
-	const microsPerMilli = 1000
-	p := place{partition: int32(partition.Number), timestamp: timestamp.Number / microsPerMilli}
-	if partition.Null {
-		p.partition = -1
-	}
-	if timestamp.Null {
-		p.timestamp = columns.NoTimestamp
-	}
-	return p, err
-}
-
-// addTruncated adds the rows of a file that a truncation removes.
-func (a *attempt) addTruncated(ctx context.Context, file *oldFile, deleted *rewrite.Positions) error {
-	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	for row := range file.Rows {
-		p, err := a.placeOf(r, row)
-		if err != nil {
+	if needsRow {
+		if err := a.readCells(r, row, a.inherited); err != nil {
 			return err
 		}
-		if a.truncations.removeOld(p) {
-			deleted.Add(row)
-		}
+		a.alter(&a.old.version, a.pendingFor(&a.old))
 	}
-	return nil
+	a.entry = a.old.append(appendAddress(a.entry[:0], file, row))
+	return a.candidates.Add(identity, a.entry)
 }

@@ -1,12 +1,11 @@
 package upsert
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/rewrite"
 	"github.com/firnlog/firn/table/spill"
@@ -17,6 +16,10 @@ type Result struct {
 	Add, Remove []iceberg.DataFile
 	Rows        int64 // written for changed keys
 	Removed     int64 // old rows that were replaced or deleted
+	// Marked counts the values that new rows lack. Cleared has negative counts for those that removed rows lacked.
+	Marked, Cleared []columns.Misfit
+	// Learnt must be stored before the commit.
+	Learnt History
 
 	basis []string // the paths of the files that it depends on
 }
@@ -30,12 +33,22 @@ type attempt struct {
 	changed, needsRow filter
 	candidates        *spill.Sorter // old rows by key
 	replaced          *spill.Sorter // addresses of old rows
+	donors            donors
+	old               oldRow // the last one read
+	writer            *rowWriter
 	deleteWriter      *rewrite.Writer
 }
 
 // Prepare writes the files that apply the changes to the table's current snapshot. After a failed commit, call it again
 // with the reloaded table: it returns the same result unless another writer has touched files that may have the keys.
 func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, error) {
+	if !c.settled {
+		c.settled = true
+		c.settleTruncations()
+		c.settleAlterations()
+		c.history.trimTables()
+		c.history.trimMoves()
+	}
 	a := &attempt{Changes: c, table: table}
 	if err := a.chooseFiles(ctx); err != nil {
 		return nil, err
@@ -55,11 +68,7 @@ func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, e
 		}
 	}
 	a.changed, a.needsRow = filter{}, filter{}
-	if err := a.writeRows(ctx); err != nil {
-		return nil, err
-	}
-	a.candidates.Close()
-	if err := a.removeRows(ctx); err != nil {
+	if err := a.writeFiles(ctx); err != nil {
 		return nil, err
 	}
 	c.prepared = new(a.Result)
@@ -86,7 +95,7 @@ func (a *attempt) chooseFiles(ctx context.Context) error {
 		return err
 	}
 	a.files = slices.DeleteFunc(a.files, func(f oldFile) bool {
-		return !f.overlaps && !a.ReplaceAll && len(a.truncations) == 0 && (!a.RewriteFiles || len(f.deletes) == 0)
+		return !f.overlaps && !a.revisesRows() && (!a.RewriteFiles || len(f.deletes) == 0)
 	})
 	for _, file := range a.files {
 		a.basis = append(a.basis, file.Path)
@@ -98,49 +107,32 @@ func (a *attempt) chooseFiles(ctx context.Context) error {
 	return nil
 }
 
-// writeRows merges the changes with the candidates. It writes the new rows, and adds the old ones to a.replaced.
-func (a *attempt) writeRows(ctx context.Context) error {
-	k, err := a.keys(ctx)
-	if err != nil {
+// writeFiles writes the new rows, and removes the old ones.
+func (a *attempt) writeFiles(ctx context.Context) (err error) {
+	a.donors = donors{file: spill.File{FS: a.Files.FS, Dir: a.Files.Scratch}, byMove: map[int]donor{}}
+	defer a.donors.file.Close()
+	if err := a.findDonors(ctx); err != nil {
 		return err
 	}
-	old, err := a.candidates.Open(ctx)
-	if err != nil {
+	if a.writer, err = a.newRowWriter(); err != nil {
 		return err
 	}
-	w, err := a.newRowWriter()
-	if err != nil {
+	defer a.writer.Close()
+	if err := a.merge(ctx); err != nil {
 		return err
 	}
-	defer w.Close()
-	var before version
-	for more := old.Next(); k.next(); {
-		newest, wins := &k.last[0], true
-		for ; more && bytes.Compare(old.Key, k.key) <= 0; more = old.Next() {
-			if !bytes.Equal(old.Key, k.key) {
-				continue
-			}
-			if before.decode(old.Value[addressBytes:]); wins && !a.ReplaceAll && !k.replaces(before.place) {
-				wins = false
-				continue
-			}
-			newest.inherit(&a.layout, &before, false)
-			if err := a.replaced.Add(old.Value[:addressBytes], nil); err != nil {
-				return err
-			}
-		}
-		if !wins || len(newest.row) == 0 {
-			continue
-		}
-		a.Rows++
-		if err := w.add(ctx, newest.row); err != nil {
+	a.candidates.Close()
+	if len(a.pending) == 0 { // which frees the writer's buffers for the files that lose rows
+		if a.Result.Add, err = a.writer.Finish(ctx); err != nil {
 			return err
 		}
+		a.writer.sorted.Close()
 	}
-	if err := cmp.Or(k.cursor.Err(), old.Err()); err != nil {
+	if err := a.removeRows(ctx); err != nil {
 		return err
 	}
-	a.Result.Add, err = w.Finish(ctx)
+	revised, err := a.writer.Finish(ctx)
+	a.Result.Add = append(a.Result.Add, revised...)
 	return err
 }
 
@@ -174,22 +166,22 @@ func (a *attempt) removeRows(ctx context.Context) error {
 // removeFrom gives a file one delete file for its old and new deletions, or rewrites it, or removes it altogether.
 func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.Positions) error {
 	convert := a.RewriteFiles && len(file.deletes) > 0
-	if rows.Len() == 0 && len(a.truncations) == 0 && !a.ReplaceAll && !convert {
+	if rows.Len() == 0 && !a.revisesRows() && !convert {
 		return nil
 	}
 	deleted, err := rewrite.Deleted(ctx, a.table.Storage, &file.DataFile, file.deletes)
 	if err != nil {
 		return err
 	}
-	before := deleted.Len()
-	for row := range file.Rows {
-		if a.ReplaceAll || rows.Has(row) {
-			deleted.Add(row)
+	if a.revisesRows() || a.HasMarks {
+		if err := a.revise(ctx, file, deleted, rows); err != nil {
+			return err
 		}
 	}
-	if len(a.truncations) > 0 && deleted.Len() < file.Rows {
-		if err := a.addTruncated(ctx, file, deleted); err != nil {
-			return err
+	before := deleted.Len()
+	for row := range file.Rows {
+		if rows.Has(row) {
+			deleted.Add(row)
 		}
 	}
 	var added []iceberg.DataFile

@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"slices"
@@ -14,26 +15,29 @@ import (
 // A leaf is a sequence of cells. A cell is its definition level, shifted by a bit that says whether another cell
 // follows; its number or bytes; and then that cell's repetition level.
 type layout struct {
-	isBytes []bool          // by leaf
-	fields  map[string]span // the top-level columns of fields
+	isBytes []bool           // by leaf
+	fields  map[string][]int // the leaves of top-level fields, which may have several columns
 	// These are leaves. A raw table has no "other".
-	key, partition, timestamp, other int
+	key, partition, offset, timestamp, headers, other int
 }
 
-// span is the leaves [first, end).
-type span struct{ first, end int }
-
 func newLayout(schema columns.Schema) layout {
-	l := layout{fields: map[string]span{}}
+	l := layout{fields: map[string][]int{}}
 	for i := range schema {
 		first := len(l.isBytes)
 		switch l.addLeaves(&schema[i]); schema[i].Holds {
 		case "":
-			l.fields[schema[i].Field] = span{first, len(l.isBytes)}
+			for leaf := first; leaf < len(l.isBytes); leaf++ {
+				l.fields[schema[i].Field] = append(l.fields[schema[i].Field], leaf)
+			}
 		case columns.Key:
 			l.key = first
 		case columns.Partition:
 			l.partition = first
+		case columns.Offset:
+			l.offset = first
+		case columns.Headers:
+			l.headers = first
 		case columns.Time:
 			l.timestamp = first
 		case columns.Other:
@@ -117,8 +121,9 @@ func (l *layout) split(row encoded) [][]byte {
 func (l *layout) combine(newer, older []byte, fields []string) []byte {
 	leaves, old := l.split(newer), l.split(older)
 	for _, field := range fields {
-		s := l.fields[field]
-		copy(leaves[s.first:s.end], old[s.first:s.end])
+		for _, leaf := range l.fields[field] {
+			leaves[leaf] = old[leaf]
+		}
 	}
 	other := appendMembers(appendMembers(nil, leaves[l.other], fields, false), old[l.other], fields, true)
 	if leaves[l.other] = []byte{0, 0}; len(other) > 0 {
@@ -126,6 +131,13 @@ func (l *layout) combine(newer, older []byte, fields []string) []byte {
 		leaves[l.other] = appendBytes([]byte{1 << 1}, append(other, '}'))
 	}
 	return slices.Concat(leaves...)
+}
+
+// agree reports whether two rows have the same value in a field.
+func (l *layout) agree(a, b []byte, field string) bool {
+	left, right, fields := l.split(a), l.split(b), []string{field}
+	return !slices.ContainsFunc(l.fields[field], func(leaf int) bool { return !bytes.Equal(left[leaf], right[leaf]) }) &&
+		bytes.Equal(appendMembers(nil, left[l.other], fields, true), appendMembers(nil, right[l.other], fields, true))
 }
 
 // appendMembers appends those members of an encoded "other" that are listed, or those that are not, each after a comma.

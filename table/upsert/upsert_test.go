@@ -25,21 +25,23 @@ func TestHistories(t *testing.T) {
 		records []record
 		want    string
 	}{
-		"a snapshot's read and a create": {[]record{{0, 1, "k", event("r", `{"a":"1"}`)}, {0, 2, "k", event("c", `{"a":"1"}`)}}, "k=1"},
-		"an insert and an update":        {[]record{{0, 1, "k", event("c", `{"a":"1"}`)}, {0, 1, "k", set("2")}}, "k=2"},
-		"a delete with only the key":     {[]record{{0, 1, "k", set("1")}, {0, 1, "l", set("1")}, {0, 2, "k", `{"op":"d","before":null}`}}, "l=1"},
-		"a tombstone":                    {[]record{{0, 1, "k", set("1")}, {0, 2, "k", ""}, {0, 2, "never", ""}}, ""},
-		"a key comes back":               {[]record{{0, 1, "k", set("1")}, {0, 2, "k", ""}, {0, 3, "k", set("2")}}, "k=2"},
-		"the offset wins in a partition": {[]record{{0, 9, "k", set("1")}, {0, 1, "k", set("2")}}, "k=2"},
-		"the timestamp wins between two": {[]record{{0, 9, "k", set("1")}, {1, 1, "k", set("2")}, {1, 1, "l", set("1")}, {0, 2, "l", set("2")}}, "k=1 l=2"},
-		"an earlier tombstone loses":     {[]record{{0, 9, "k", set("1")}, {1, 1, "k", ""}}, "k=1"},
-		"a replaced row does not count":  {[]record{{0, 9, "k", set("1")}, {0, 1, "k", set("2")}, {1, 5, "k", set("3")}}, "k=3"},
-		"a dead letter changes nothing":  {[]record{{0, 1, "k", set("1")}, {0, 2, "k", "{"}, {0, 2, "k", event("m", "null")}}, "k=1"},
-		"an unchanged large value stays": {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", event("u", keep)}, {0, 3, "k", event("u", keep)}}, "k=2|large"},
-		"also from another partition":    {[]record{{1, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", event("u", keep)}}, "k=2|large"},
-		"the latest of two partitions":   {[]record{{0, 1, "k", event("c", `{"b":"first"}`)}, {1, 2, "k", event("c", `{"b":"second"}`)}, {0, 3, "k", event("u", keep)}}, "k=2|second"},
-		"but not past a delete":          {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", ""}, {0, 3, "k", event("c", keep)}}, "k=2|" + unavailable},
-		"nor past a truncation":          {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "", `{"op":"t"}`}, {0, 3, "k", event("c", keep)}}, "k=2|" + unavailable},
+		"a snapshot's read and a create":  {[]record{{0, 1, "k", event("r", `{"a":"1"}`)}, {0, 2, "k", event("c", `{"a":"1"}`)}}, "k=1"},
+		"an insert and an update":         {[]record{{0, 1, "k", event("c", `{"a":"1"}`)}, {0, 1, "k", set("2")}}, "k=2"},
+		"a delete with only the key":      {[]record{{0, 1, "k", set("1")}, {0, 1, "l", set("1")}, {0, 2, "k", `{"op":"d","before":null}`}}, "l=1"},
+		"a tombstone":                     {[]record{{0, 1, "k", set("1")}, {0, 2, "k", ""}, {0, 2, "never", ""}}, ""},
+		"a key comes back":                {[]record{{0, 1, "k", set("1")}, {0, 2, "k", ""}, {0, 3, "k", set("2")}}, "k=2"},
+		"the offset wins in a partition":  {[]record{{0, 9, "k", set("1")}, {0, 1, "k", set("2")}}, "k=2"},
+		"the timestamp wins between two":  {[]record{{0, 9, "k", set("1")}, {1, 1, "k", set("2")}, {1, 1, "l", set("1")}, {0, 2, "l", set("2")}}, "k=1 l=2"},
+		"an earlier tombstone loses":      {[]record{{0, 9, "k", set("1")}, {1, 1, "k", ""}}, "k=1"},
+		"a later tombstone is remembered": {[]record{{1, 9, "k", ""}, {1, 9, "l", ""}, {1, 9, "m", ""}, {0, 1, "k", set("1")}, {0, 10, "l", set("1")}, {1, 1, "m", set("1")}}, "l=1 m=1"},
+		"so is a later truncation":        {[]record{{0, 5, "", `{"op":"t"}`}, {1, 1, "k", set("1")}, {1, 9, "l", set("1")}}, "l=1"},
+		"a replaced row does not count":   {[]record{{0, 9, "k", set("1")}, {0, 1, "k", set("2")}, {1, 5, "k", set("3")}}, "k=3"},
+		"a dead letter changes nothing":   {[]record{{0, 1, "k", set("1")}, {0, 2, "k", "{"}, {0, 2, "k", event("m", "null")}}, "k=1"},
+		"an unchanged large value stays":  {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", event("u", keep)}, {0, 3, "k", event("u", keep)}}, "k=2|large"},
+		"also from another partition":     {[]record{{1, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", event("u", keep)}}, "k=2|large"},
+		"the latest of two partitions":    {[]record{{0, 1, "k", event("c", `{"b":"first"}`)}, {1, 2, "k", event("c", `{"b":"second"}`)}, {0, 3, "k", event("u", keep)}}, "k=2|second"},
+		"but not past a delete":           {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "k", ""}, {0, 3, "k", event("c", keep)}}, "k=2|" + unavailable},
+		"nor past a truncation":           {[]record{{0, 1, "k", event("c", `{"b":"large"}`)}, {0, 2, "", `{"op":"t"}`}, {0, 3, "k", event("c", keep)}}, "k=2|" + unavailable},
 		"a large value without a column": {
 			[]record{{0, 1, "k", event("c", `{"x":"large","y":1,"b":7}`)}, {0, 2, "k", event("u", `{"x":"`+unavailable+`","y":2,"b":"`+unavailable+`"}`)}},
 			`k=||{"y":2,"x":"large","b":7}`,
@@ -132,14 +134,17 @@ func TestRewritingAlsoRemovesEarlierDeleteFiles(t *testing.T) {
 	l.expect("a=2 b=1 x=2 y=1")
 }
 
-func TestReplacingAllRowsKeepsUnchangedLargeValues(t *testing.T) {
+func TestRemovingVanishedKeysKeepsUnchangedLargeValues(t *testing.T) {
 	l := newLake(t)
 	l.send(0, 1, "gone", set("1"))
 	l.send(0, 1, "k", event("c", `{"b":"large"}`))
 	l.run()
-	l.options.ReplaceAll = true
 	l.send(0, 2, "k", event("u", `{"a":"2","b":"`+unavailable+`"}`))
-	l.run()
+	left := l.pending[0]
+	c := l.collect()
+	must(0, must(c.Witness(&left)))
+	c.RemoveVanished(nil)
+	l.commit(c)
 	l.expect("k=2|large")
 }
 

@@ -1,158 +1,129 @@
 package upsert
 
 import (
-	"bytes"
-	"cmp"
-	"context"
 	"encoding/binary"
 	"slices"
-
-	"github.com/firnlog/firn/table/spill"
 )
-
-// place is the position of a record in the history of its topic.
-type place struct {
-	partition int32
-	offset    int64
-	timestamp int64 // Unix milliseconds
-	processed int64 // see connect.Event; it orders records of the same millisecond
-}
-
-// compareTime orders records of different partitions.
-func (p place) compareTime(other place) int {
-	return cmp.Or(cmp.Compare(p.timestamp, other.timestamp), cmp.Compare(p.processed, other.processed))
-}
-
-// truncations has the last truncation of each partition.
-type truncations map[int32]place
-
-// remove reports whether a truncation follows a record of the run.
-func (t truncations) remove(p place) bool {
-	for _, last := range t {
-		if last.partition == p.partition && last.offset > p.offset ||
-			last.partition != p.partition && last.compareTime(p) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// removeOld reports whether a truncation follows a row of the table.
-func (t truncations) removeOld(p place) bool {
-	for _, last := range t {
-		if last.partition == p.partition || last.timestamp >= p.timestamp {
-			return true
-		}
-	}
-	return false
-}
 
 // version is the state of a key after a record.
 type version struct {
 	place
-	unavailable []unchanged
-	row         []byte // empty if the key is deleted
+	origin  int   // its index in Changes.origins, or witness
+	holeEnd int64 // the offset after the last missing record before it, or 0
+	move    int   // the number of the key change that created the row, or 0
+	absent  []absent
+	row     []byte // empty if the key is deleted
 }
 
-// unchanged is a field that has the value of an earlier record.
-type unchanged struct {
+// witness is the origin of a version that only says that the log still has the record.
+const witness = -1
+
+// absent is a field whose value the record does not have.
+type absent struct {
 	field  string
-	found  bool
-	source place // of that record, once it is found
+	state  state
+	source place // of the record that the value was taken from
 }
+
+// state is what a row has for an absent field.
+type state uint8
+
+const (
+	sought      state = iota // the placeholder, but an earlier record may have the value
+	found                    // the value
+	uncertain                // a value or null, which may differ from the database's
+	placeholder              // the placeholder, and no earlier record has the value
+)
 
 func (v *version) append(dst []byte) []byte {
-	for _, n := range [...]int64{int64(v.partition), v.offset, v.timestamp, v.processed, int64(len(v.unavailable))} {
+	for _, n := range [...]int64{
+		int64(v.Partition), v.Offset, v.Timestamp, v.Processed, int64(v.origin), v.holeEnd, int64(v.move),
+		int64(len(v.absent)),
+	} {
 		dst = binary.AppendVarint(dst, n)
 	}
-	for _, u := range v.unavailable {
-		dst = appendBytes(dst, u.field)
+	for _, a := range v.absent {
+		dst = append(appendBytes(dst, a.field), byte(a.state))
 	}
 	return append(dst, v.row...)
 }
 
 // decode copies an entry into the version's own memory.
 func (v *version) decode(e encoded) {
-	v.place, v.unavailable = place{int32(e.number()), e.number(), e.number(), e.number()}, v.unavailable[:0]
+	v.place = place{int32(e.number()), e.number(), e.number(), e.number()}
+	v.origin, v.holeEnd, v.move, v.absent = int(e.number()), e.number(), int(e.number()), v.absent[:0]
 	for range e.number() {
-		v.unavailable = append(v.unavailable, unchanged{field: string(e.bytes())})
+		v.absent = append(v.absent, absent{string(e.bytes()), state(e.byte()), v.place})
 	}
 	v.row = append(v.row[:0], e...)
 }
 
+// remove makes the version a deletion.
+func (v *version) remove() { v.row, v.absent, v.move = v.row[:0], v.absent[:0], 0 }
+
 // isIncomplete reports whether a field still needs an earlier value.
 func (v *version) isIncomplete() bool {
-	return slices.ContainsFunc(v.unavailable, func(u unchanged) bool { return !u.found })
+	return slices.ContainsFunc(v.absent, func(a absent) bool { return a.state == sought })
 }
 
-// inherit takes the unavailable fields from an earlier version. After a deletion they keep the placeholder. A rival is
-// of another partition, and also replaces values that were taken from older records than its own.
-func (v *version) inherit(l *layout, earlier *version, rival bool) {
-	var fields []string
-	for i, u := range v.unavailable {
-		theirs := unchanged{u.field, true, earlier.place}
-		if at := slices.IndexFunc(earlier.unavailable, func(e unchanged) bool { return e.field == u.field }); at >= 0 {
-			theirs = earlier.unavailable[at]
-		}
-		if theirs.found && (!u.found || rival && theirs.source.compareTime(u.source) > 0) {
-			v.unavailable[i], fields = theirs, append(fields, u.field)
-		}
-	}
-	if len(fields) > 0 && len(earlier.row) > 0 {
-		v.row = l.combine(v.row, earlier.row, fields)
-	}
+func (v *version) indexOf(field string) int {
+	return slices.IndexFunc(v.absent, func(a absent) bool { return a.field == field })
 }
 
-// keys visits each changed key once, in order.
-type keys struct {
-	key []byte
-	// last has the last version of each partition that has the key, the newest first.
-	last []version
-
-	changes *Changes
-	cursor  *spill.Cursor
-	more    bool // the cursor is at the first entry of the next key
-	spare   version
-}
-
-func (c *Changes) keys(ctx context.Context) (*keys, error) {
-	cursor, err := c.sorted.Open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &keys{changes: c, cursor: cursor, more: cursor.Next()}, nil
-}
-
-// next moves to the next key. It reports false at the end and after an error of the cursor.
-func (k *keys) next() bool {
-	if !k.more {
+// doubt makes a field uncertain, and reports whether that is a change.
+func (v *version) doubt(field string) bool {
+	at := v.indexOf(field)
+	switch {
+	case at < 0:
+		v.absent = append(v.absent, absent{field, uncertain, v.place})
+	case v.absent[at].state >= uncertain:
 		return false
-	}
-	k.key, k.last = append(k.key[:0], k.cursor.Key...), k.last[:0]
-	for ; k.more && bytes.Equal(k.cursor.Key, k.key); k.more = k.cursor.Next() {
-		v, n := &k.spare, len(k.last)
-		if v.decode(k.cursor.Value); k.changes.truncations.remove(v.place) {
-			v.row, v.unavailable = v.row[:0], v.unavailable[:0]
-		}
-		if n > 0 && k.last[n-1].partition == v.partition {
-			v.inherit(&k.changes.layout, &k.last[n-1], false)
-		} else {
-			k.last = slices.Grow(k.last, 1)[:n+1] // with the memory of an earlier key
-		}
-		latest := &k.last[len(k.last)-1]
-		*latest, *v = *v, *latest
-	}
-	slices.SortFunc(k.last, func(a, b version) int {
-		return cmp.Or(b.compareTime(a.place), cmp.Compare(b.partition, a.partition))
-	})
-	for i := 1; i < len(k.last); i++ {
-		k.last[0].inherit(&k.changes.layout, &k.last[i], true)
+	default:
+		v.absent[at].state = uncertain
 	}
 	return true
 }
 
-// replaces reports whether the key's newest version is newer than a row of the table.
-func (k *keys) replaces(old place) bool {
-	return old.timestamp <= k.last[0].timestamp ||
-		slices.ContainsFunc(k.last, func(v version) bool { return v.partition == old.partition })
+// offer returns what a later version gets that takes a field from this one.
+func (v *version) offer(field string) absent {
+	if len(v.row) == 0 {
+		return absent{field, placeholder, v.place}
+	}
+	if at := v.indexOf(field); at >= 0 {
+		return v.absent[at]
+	}
+	return absent{field, found, v.place}
+}
+
+// followsHole reports whether compaction may have removed a record of the key between an earlier one and this.
+func (v *version) followsHole(earlier place) bool {
+	return v.holeEnd > 0 && (earlier.Partition != v.Partition || earlier.Offset < v.holeEnd)
+}
+
+// inherit takes the absent fields from an earlier version. A rival is of another partition, and also replaces values
+// that were taken from older records than its own.
+func (v *version) inherit(l *layout, earlier *version, rival bool) {
+	v.take(l, earlier, v.followsHole(earlier.place), func(own, theirs absent) bool {
+		return own.state == sought || rival && theirs.source.compareTime(own.source) > 0
+	})
+}
+
+// take copies the absent fields that another version has and that a function accepts.
+func (v *version) take(l *layout, from *version, doubtful bool, accept func(own, theirs absent) bool) {
+	var fields []string
+	for i, own := range v.absent {
+		theirs := from.offer(own.field)
+		if theirs.state == sought || !accept(own, theirs) {
+			continue
+		}
+		if own.state == sought && theirs.state == found && l.agree(v.row, from.row, own.field) {
+			theirs.state = placeholder // in a row of a release that did not mark it
+		} else if doubtful {
+			theirs.state = max(theirs.state, uncertain)
+		}
+		v.absent[i], fields = theirs, append(fields, own.field)
+	}
+	if len(fields) > 0 && len(from.row) > 0 {
+		v.row = l.combine(v.row, from.row, fields)
+	}
 }

@@ -1,0 +1,55 @@
+package connect
+
+import (
+	"strings"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// Shape is what a schema says about the top-level fields of a row or key. Events of one schema share the pointer.
+type Shape struct{ Fields []Field }
+
+// Field is a column of a source table.
+type Field struct {
+	Column   columns.Column // as in columns.Record.Declared
+	Required bool
+	Default  []byte // JSON as columns.Rows reads it, or nil
+}
+
+// Initial returns the value that existing rows got when the column was added, which is nil for null. It is not known
+// for a required column without a default, or if the default is what Debezium sends for now() or gen_random_uuid().
+func (f *Field) Initial() (value []byte, known bool) {
+	text := string(f.Default)
+	if text == "" || text == "null" {
+		return nil, !f.Required
+	}
+	computed := text == `"00000000-0000-0000-0000-000000000000"`
+	switch f.Column.Type {
+	case columns.Date, columns.TimeOfDay, columns.Timestamp, columns.LocalTimestamp:
+		computed = strings.Trim(strings.TrimPrefix(text, `"1970-01-01`), `"T0:.Z`) == ""
+	}
+	if computed {
+		return nil, false
+	}
+	return f.Default, true
+}
+
+// Shape returns the shape of a resolved schema, or nil if that is nil.
+func (s *Schema) Shape() *Shape {
+	if s == nil {
+		return nil
+	}
+	if s.shape == nil {
+		s.shape = &Shape{}
+		declared := s.declared()
+		for i := 0; declared.Type == columns.Struct && i < len(s.Fields); i++ {
+			described := s.Fields[i]
+			field := Field{Column: declared.Children[i], Required: string(described.Optional) == "false"}
+			if len(described.Default) > 0 {
+				field.Default = described.appendPlain(nil, described.Default)
+			}
+			s.shape.Fields = append(s.shape.Fields, field)
+		}
+	}
+	return s.shape
+}

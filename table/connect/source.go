@@ -1,0 +1,130 @@
+package connect
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+)
+
+const (
+	// oldKeyHeader is on the event that creates a row whose primary key has changed.
+	oldKeyHeader = "__debezium.oldkey"
+	// routedField is added to keys by Debezium's ByLogicalTableRouter. It has the name of the original topic.
+	routedField = "__dbz__physicalTableIdentifier"
+)
+
+// sourceBlock has the members of an event's "source" that name a table.
+type sourceBlock struct{ connector, name, db, schema, table []byte }
+
+// member returns where a member is kept, or nil.
+func (b *sourceBlock) member(name string) *[]byte {
+	switch name {
+	case "connector":
+		return &b.connector
+	case "name":
+		return &b.name
+	case "db":
+		return &b.db
+	case "schema":
+		return &b.schema
+	case "table":
+		return &b.table
+	}
+	return nil
+}
+
+// appendName appends the name that Debezium gives the table's topic by default.
+func (b *sourceBlock) appendName(dst []byte) []byte {
+	if len(b.table) == 0 {
+		return dst
+	}
+	if len(b.name) > 0 && len(b.schema) > 0 && string(b.connector) != "sqlserver" {
+		b.db = nil
+	}
+	for _, part := range [...][]byte{b.name, b.db, b.schema} {
+		if len(part) > 0 {
+			dst = append(append(dst, part...), '.')
+		}
+	}
+	return append(dst, b.table...)
+}
+
+func (e *Event) readSource(object []byte) {
+	var b sourceBlock
+	if object[0] == '{' {
+		jsonscan.Members(object, func(name, value []byte) {
+			if kept := b.member(string(name[1 : len(name)-1])); kept != nil {
+				*kept = unquote(value)
+			} else if string(name) == `"lsn"` && value[0] != 'n' {
+				e.LSN, _ = strconv.ParseInt(string(value), 10, 64) // other databases have text
+			}
+		})
+	}
+	e.Source = b.appendName(e.Source[:0])
+}
+
+func (e *Event) readTreeSource(t *columns.Tree, at int) {
+	var b sourceBlock
+	for i, m := range t.Data[at].Type.Members {
+		kept, value := b.member(m.Name), int(t.Data[at].Bits)+i
+		if kind := t.Data[value].Type; kept != nil && kind != nil && kind.Type == columns.String {
+			*kept = t.Content(value)
+		} else if m.Name == "lsn" && kind != nil && kind.Type == columns.Long {
+			e.LSN = int64(t.Data[value].Bits)
+		}
+	}
+	e.Source = b.appendName(e.Source[:0])
+}
+
+// IsFrom reports whether a record is from the source table of an Event, as far as its topic and decoded key tell.
+func IsFrom(source, topic string, key []byte) (is, known bool) {
+	routed := unquote(member(key, routedField))
+	if routed != nil {
+		topic = string(routed)
+	}
+	is = strings.HasSuffix("."+topic, "."+strings.Map(inTopicName, source))
+	return is, is || bytes.Count(routed, []byte(".")) >= 2 // the router can also be told to shorten the name
+}
+
+func inTopicName(c rune) rune {
+	if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '-' {
+		return c
+	}
+	return '_'
+}
+
+// OldKey returns the key that the row had before its primary key changed, or nil. Headers have their own converter and
+// are not routed, so the result is the event's key with the header's values.
+func (e *Event) OldKey() []byte {
+	r := &e.Record
+	at := slices.IndexFunc(r.Headers, func(h columns.Header) bool { return string(h.Key) == oldKeyHeader })
+	if at < 0 || !jsonscan.Valid(r.Headers[at].Value) || jsonscan.ByteAt(r.Key, 0) != '{' {
+		return nil
+	}
+	header := bytes.TrimSpace(r.Headers[at].Value)
+	if payload := member(header, "payload"); payload != nil && member(header, "schema") != nil {
+		header = payload
+	}
+	header = e.key.appendPlain(nil, header)
+	var old []byte
+	copied := 0
+	jsonscan.Members(r.Key, func(name, value []byte) {
+		before := member(header, string(unquote(name)))
+		if before == nil {
+			return
+		}
+		if value[0] == '"' && before[0] != '"' { // a decimal or a date
+			before = columns.AppendString(nil, before)
+		}
+		start := cap(r.Key) - cap(value) // both end with the same array
+		old, copied = append(append(old, r.Key[copied:start]...), before...), start+len(value)
+	})
+	if old = append(old, r.Key[copied:]...); bytes.Equal(old, r.Key) {
+		return nil
+	}
+	return old
+}

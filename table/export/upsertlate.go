@@ -1,0 +1,145 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/typed"
+)
+
+const (
+	// maxKeyPasses bounds the pursuit of a log's end if each pass has offsets without records, as with transactions. To
+	// be missed, a key would have to be written and compacted again during every pass.
+	maxKeyPasses = 8
+	// defaultDeleteRetention is assumed by a first run that cannot read the topic's settings.
+	defaultDeleteRetention = 24 * time.Hour
+)
+
+// errUnknownKeys says that the log cannot tell which keys exist. The table may have the only copy of some.
+var errUnknownKeys = errors.New("the topic no longer shows all its keys")
+
+// Compaction is how a topic's cleanup policy removes tombstones.
+type Compaction struct {
+	Compacts, Deletes bool          // cleanup.policy
+	DeleteRetention   time.Duration // delete.retention.ms
+}
+
+// checkCompaction handles records that compaction may have removed before they were read. For a tombstone that takes
+// more than delete.retention.ms since the table was last current, or since a first run started to read.
+func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) error {
+	if len(u.sparse)+len(u.totals.Gaps)+len(u.plan.Gaps) == 0 {
+		return nil
+	}
+	policy, err := Compaction{}, errors.ErrUnsupported
+	if u.Compaction != nil {
+		policy, err = u.Compaction(ctx)
+	}
+	switch {
+	case err != nil && u.plan.Table.Previous != "":
+		return fmt.Errorf("read the topic's cleanup policy, to check for missed tombstones: %w", err)
+	case err != nil:
+		u.note("assuming that tombstones stay for a day, because the topic's cleanup policy cannot be read: %s", err)
+		policy = Compaction{Compacts: true, Deletes: true, DeleteRetention: defaultDeleteRetention}
+	case policy.Compacts && u.plan.Layout.Mode == ModeDebezium:
+		ends, err := u.Source.Ends(ctx)
+		if err != nil {
+			return err
+		}
+		u.changes.Compacted(ends)
+	}
+	if !policy.Compacts || time.Since(current) < policy.DeleteRetention {
+		return nil
+	}
+	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
+	if !policy.Deletes {
+		if err = u.checkStarts(ctx); err == nil {
+			u.note("%s: reading the whole topic again", late)
+			err = u.readKeys(ctx)
+		}
+		if !errors.Is(err, errUnknownKeys) {
+			return err
+		}
+		u.note("the table keeps its rows: %s", err)
+	}
+	if len(u.sparse) > 0 {
+		u.note("%s: the table may keep rows of deleted keys, and the affected offsets count as a gap", late)
+		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
+	}
+	return nil
+}
+
+// checkStarts returns errUnknownKeys if a partition's first records were deleted, as under an earlier cleanup policy.
+func (u *upsertJob) checkStarts(ctx context.Context) error {
+	var starts []Reading
+	for partition, next := range u.plan.Next[u.plan.TopicID] {
+		starts = append(starts, Reading{Range: Range{Partition: partition, To: min(next, 1)}, Glance: true})
+	}
+	for gaps, err := range limit.Ordered(ctx, limit.Window[Reading]{Items: glancesAtATime}, limit.Each(starts),
+		func(ctx context.Context, first Reading) ([]Range, error) {
+			return readPastGaps(ctx, u.Source, first, func(record.Batch, Range) error { return nil })
+		}) {
+		if err != nil {
+			return err
+		}
+		if len(gaps) > 0 {
+			return fmt.Errorf("%w: the first records of partition %d were deleted", errUnknownKeys, gaps[0].Partition)
+		}
+	}
+	return nil
+}
+
+// readKeys finds the keys that the topic still has. No prefix of a compacted log has them all: a record may have given
+// way to one that was written since. So it reads on, past the plan, until a pass misses nothing.
+func (u *upsertJob) readKeys(ctx context.Context) error {
+	u.divert = u.witness
+	read, sparse := map[int32]int64{}, true
+	for pass := 0; sparse && pass < maxKeyPasses; pass++ {
+		ends, err := u.Source.Ends(ctx)
+		if err != nil {
+			return err
+		}
+		var ranges []Range
+		planned := u.plan.Next[u.plan.TopicID]
+		for _, partition := range slices.Sorted(maps.Keys(planned)) {
+			end, listed := ends[partition]
+			if !listed {
+				return fmt.Errorf("partition %d has no end offset: repeat the export", partition)
+			}
+			if end = max(end, planned[partition]); read[partition] < end {
+				ranges = append(ranges, Range{Partition: partition, From: read[partition], To: end})
+				read[partition] = end
+			}
+		}
+		sparse = false
+		if err := u.readRanges(ctx, ranges, func(r Range) error {
+			if sparse = sparse || u.records < r.To-r.From; len(u.made.Gaps) > 0 {
+				return fmt.Errorf("%s were deleted while the topic was read again: repeat the export", u.made.Gaps[0])
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	u.changes.RemoveVanished(lostEnds(u.Table.loaded, u.plan.Table.Diverged).offsets())
+	return nil
+}
+
+func (u *upsertJob) witness(r *columns.Record) error {
+	u.records++
+	switch reason, err := u.changes.Witness(r); {
+	case errors.Is(reason, schema.ErrNotFound):
+		return fmt.Errorf("%w: the schema of some is not in the registry", errUnknownKeys)
+	case typed.EndsRun(reason):
+		return reason
+	default:
+		return err
+	}
+}

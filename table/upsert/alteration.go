@@ -1,0 +1,136 @@
+package upsert
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// alteration is what an ALTER TABLE has done to existing rows, for which the database sends no events.
+type alteration struct {
+	field string
+	// before is the first event after it. It is nil if all rows in question are earlier.
+	before *place
+	// initial is an encoded row with the field's value in earlier rows, or nil if that is unknown.
+	initial []byte
+	reused  bool // earlier rows may have the value of a dropped column
+}
+
+// tableAlterations are those of a source table that the table's rows do not have yet.
+type tableAlterations struct {
+	source string
+	list   []alteration
+}
+
+// isNew reports whether a record is at or after the table's position.
+func (c *Changes) isNew(p *place) bool { return p != nil && p.Offset >= c.From[p.Partition] }
+
+// settleAlterations adds the run's schemas to the history, and derives what its rows and the table's rows lack.
+func (c *Changes) settleAlterations() {
+	slices.SortStableFunc(c.origins.sightings, func(a, b sighting) int { return a.compareTime(b.place) })
+	for _, s := range c.origins.sightings {
+		o := &c.origins.list[s.origin]
+		if t := c.history.table(o.source); !t.hasSeen(s.place) {
+			t.follow(o, s.place, func(field string) bool { return slices.Contains(c.NewFields, field) })
+		}
+	}
+	if c.IgnoreAlterations {
+		return
+	}
+	for i := range c.origins.list {
+		if o := &c.origins.list[i]; o.row != nil {
+			o.alterations = c.alterationsAfter(o)
+		}
+	}
+	for _, source := range slices.Sorted(maps.Keys(c.history.Tables)) {
+		var list []alteration
+		t := c.history.Tables[source]
+		if c.isNew(t.Rekeyed) {
+			list = append(list, alteration{field: wholeRow, before: t.Rekeyed})
+		}
+		for _, name := range slices.Sorted(maps.Keys(t.Fields)) {
+			if f := t.Fields[name]; c.isNew(f.Added) {
+				list = c.appendAddition(list, name, f, f.Added)
+			}
+		}
+		if len(list) > 0 {
+			c.pending = append(c.pending, tableAlterations{source, list})
+		}
+	}
+}
+
+func (c *Changes) alterationsAfter(o *origin) (list []alteration) {
+	t := c.history.table(o.source)
+	if key := o.keyForm(); key != "" && key != t.Key {
+		list = append(list, alteration{field: wholeRow})
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Fields)) {
+		if f := t.Fields[name]; !slices.Contains(o.fields, name) {
+			list = c.appendAddition(list, name, f, nil)
+		} else if f.Reused {
+			list = c.appendAddition(list, name, f, f.Added)
+		}
+	}
+	return list
+}
+
+// appendAddition appends the alteration for an added column, unless earlier rows are right as they are.
+func (c *Changes) appendAddition(list []alteration, name string, f *sourceField, before *place) []alteration {
+	added := alteration{field: name, before: before, reused: f.Reused}
+	switch {
+	case f.Unknown:
+	case f.Declared != nil:
+		added.initial = c.rowWith(name, *f.Declared, f.Initial)
+	case f.Reused:
+		added.initial = c.nulls
+	default:
+		return list
+	}
+	return append(list, added)
+}
+
+// rowWith returns an encoded row that has only one field, or nil if its column cannot hold the value.
+func (c *Changes) rowWith(name string, declared columns.Column, value []byte) []byte {
+	schema := c.Columns.Clone()
+	for i := range schema {
+		schema[i].NotNull = false
+	}
+	declared.Field, declared.Aliases = name, nil
+	rows := columns.NewRows(schema, c.Topic)
+	reason := rows.Add(&columns.Record{
+		Value:    slices.Concat(columns.AppendString([]byte("{"), []byte(name)), []byte(":"), value, []byte("}")),
+		Declared: &columns.Column{Type: columns.Struct, Children: columns.Schema{declared}},
+	})
+	if reason != nil || len(rows.TakeMisfits()) > 0 {
+		return nil
+	}
+	return c.layout.appendRow(nil, rows)
+}
+
+// pendingFor returns the alterations that a row of the table may need.
+func (c *Changes) pendingFor(old *oldRow) []alteration {
+	for _, p := range c.pending {
+		if is, known := c.isFrom(p.source, old); is || !known {
+			return p.list
+		}
+	}
+	return nil
+}
+
+// alter applies alterations to a row, and reports whether it has changed. It never replaces a value.
+func (c *Changes) alter(v *version, alterations []alteration) (changed bool) {
+	for _, a := range alterations {
+		switch {
+		case a.before != nil && v.compareEvents(*a.before) > 0, a.before != nil && v.place == *a.before:
+		case a.initial == nil:
+			changed = v.doubt(a.field) || changed
+		case c.layout.agree(v.row, a.initial, a.field):
+		case c.layout.agree(v.row, c.nulls, a.field):
+			v.row, changed = c.layout.combine(v.row, a.initial, []string{a.field}), true
+		case a.reused:
+			changed = v.doubt(a.field) || changed
+		}
+	}
+	return changed
+}

@@ -1,0 +1,44 @@
+package upsert
+
+import (
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// identity turns a key into the bytes that are compared. Those are the key without connect.Event.KeyZeros.
+type identity struct {
+	zeros map[string]bool
+	text  []byte
+}
+
+func (i *identity) ofEvent(event *connect.Event) []byte {
+	i.zeros = event.KeyZeros
+	return i.of(event.Record.Key)
+}
+
+// of returns bytes that are valid until the next call.
+func (i *identity) of(key []byte) []byte {
+	if len(i.zeros) == 0 || jsonscan.ByteAt(key, 0) != '{' || !jsonscan.Valid(key) {
+		return key
+	}
+	i.text = i.text[:0]
+	i.addObject("", key)
+	return i.text
+}
+
+func (i *identity) addObject(path string, object []byte) {
+	i.text = append(i.text, '{')
+	jsonscan.Members(object, func(name, value []byte) {
+		if i.zeros[path+string(name)+string(value)] {
+			return
+		}
+		if i.text = append(append(i.text, name...), ':'); value[0] == '{' {
+			i.addObject(path+string(name), value)
+		} else {
+			i.text = append(i.text, value...)
+		}
+		i.text = append(i.text, ',')
+	})
+	i.text = columns.CloseList(i.text, '}')
+}

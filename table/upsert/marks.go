@@ -1,0 +1,111 @@
+package upsert
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+)
+
+// The headers that rows of Debezium's events get. Unlike columns, they need no change to a table's schema.
+const (
+	sourceHeader      = "firn.source"      // connect.Event.Source
+	placeholderHeader = "firn.placeholder" // a field that has the placeholder
+	uncertainHeader   = "firn.uncertain"   // a field that may differ from the database
+)
+
+// wholeRow is the uncertain field of a row that the database may no longer have under its key.
+const wholeRow = "kafka_key"
+
+const (
+	placeholderAdvice = "no earlier row had the unchanged large value: set REPLICA IDENTITY FULL on the source table, " +
+		"and take an incremental snapshot of the rows with the header " + placeholderHeader
+	uncertainAdvice = "the events do not show the value, because the column was renamed or added without a constant " +
+		"default, or compaction has removed updates: take an incremental snapshot of the rows with the header " +
+		uncertainHeader
+	wholeRowAdvice = "the primary key has other columns or types now, or a truncation may be meant for rows that do not " +
+		"name their source table: take an incremental snapshot, and delete the rows that keep the header " + uncertainHeader
+)
+
+// The definition levels of a header's key and value.
+const headerKeyLevel, headerValueLevel = 1, 2
+
+// nameSource gives a record the header of its source table, and removes any others that could be taken for firn's.
+func (c *Changes) nameSource(r *columns.Record, source []byte) {
+	c.headers = slices.DeleteFunc(append(c.headers[:0], r.Headers...), func(h columns.Header) bool {
+		return string(h.Key) == sourceHeader || stateOf(h.Key) != found
+	})
+	c.headers = append(c.headers, columns.Header{Key: c.sourceHeader, Value: source})
+	r.Headers = c.headers
+}
+
+func stateOf(header []byte) state {
+	switch string(header) {
+	case placeholderHeader:
+		return placeholder
+	case uncertainHeader:
+		return uncertain
+	}
+	return found
+}
+
+// readMarks sets a row's source and absent fields from its headers in c.rows.
+func (c *Changes) readMarks(old *oldRow) {
+	values := c.rows.Leaves[c.layout.headers+1].Cells
+	for i, name := range c.rows.Leaves[c.layout.headers].Cells {
+		if i >= len(values) {
+			return
+		}
+		if name, value := c.rows.Bytes(name), c.rows.Bytes(values[i]); string(name) == sourceHeader {
+			old.source = append(old.source[:0], value...)
+		} else if s := stateOf(name); s != found {
+			old.absent = append(old.absent, absent{string(value), s, old.place})
+		}
+	}
+}
+
+// mark returns an encoded row with a header for each of some fields that lacks its value.
+func (c *Changes) mark(row []byte, fields []absent) []byte {
+	if !slices.ContainsFunc(fields, func(a absent) bool { return a.state != found }) {
+		return row
+	}
+	defer c.rows.Reset()
+	c.layout.put(c.rows, row)
+	names, values := &c.rows.Leaves[c.layout.headers], &c.rows.Leaves[c.layout.headers+1]
+	if names.Cells[0].Definition < headerKeyLevel {
+		names.Cells, values.Cells = names.Cells[:0], values.Cells[:0]
+	}
+	add := func(leaf *columns.Leaf, text string, level uint8) {
+		leaf.Cells = append(leaf.Cells, columns.Cell{
+			Bits: c.rows.Keep([]byte(text)), Repetition: uint8(min(len(leaf.Cells), 1)), Definition: level,
+		})
+	}
+	for _, a := range fields {
+		switch a.state {
+		case found:
+			continue
+		case uncertain:
+			add(names, uncertainHeader, headerKeyLevel)
+		default:
+			add(names, placeholderHeader, headerKeyLevel)
+		}
+		add(values, a.field, headerValueLevel)
+	}
+	return c.layout.appendRow(row[:0], c.rows)
+}
+
+// countMarks adds a number to the misfits of those fields that lack their values.
+func countMarks(list []columns.Misfit, fields []absent, values int64) []columns.Misfit {
+	for _, a := range fields {
+		m := columns.Misfit{Field: a.field, Values: values, Kind: columns.Unapplied, Advice: uncertainAdvice}
+		switch {
+		case a.state == found:
+			continue
+		case a.state != uncertain:
+			m.Kind, m.Advice = columns.Placeholder, placeholderAdvice
+		case a.field == wholeRow:
+			m.Advice = wholeRowAdvice
+		}
+		list = columns.AddMisfit(list, m)
+	}
+	return list
+}

@@ -1,0 +1,82 @@
+package upsert
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/firnlog/firn/table/spill"
+)
+
+// merger walks the candidates beside the keys of the run.
+type merger struct {
+	*attempt
+	cursor *spill.Cursor
+	more   bool
+	before version
+}
+
+// merge writes the new rows, and adds the old ones that go to a.replaced.
+func (a *attempt) merge(ctx context.Context) error {
+	k, err := a.keys(ctx)
+	if err != nil {
+		return err
+	}
+	cursor, err := a.candidates.Open(ctx)
+	if err != nil {
+		return err
+	}
+	m, removed := merger{attempt: a, cursor: cursor, more: cursor.Next()}, parseRemovals(a.history.Removals)
+	for k.next() {
+		wins, hadRow, err := m.replace(k)
+		switch {
+		case err != nil || !wins || !hadRow && removed.overrule(k):
+		case len(k.last[0].row) > 0:
+			err = a.write(ctx, k.last[0].row, k.last[0].absent)
+		case a.RememberRemovals:
+			removed.add(k.key, k.last[0].place)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for ; m.more && err == nil; m.more = cursor.Next() {
+		err = m.removeIfVanished(nil)
+	}
+	a.Learnt = a.history
+	a.Learnt.Removals = removed.encode()
+	return cmp.Or(err, k.err(), cursor.Err())
+}
+
+// replace passes the candidates up to a key, and reports whether its newest version takes the place of its row.
+func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
+	wins = len(k.last) > 0
+	for ; m.more && err == nil && bytes.Compare(m.cursor.Key, k.key) <= 0; m.more = m.cursor.Next() {
+		if !bytes.Equal(m.cursor.Key, k.key) {
+			err = m.removeIfVanished(nil)
+			continue
+		}
+		hadRow = true
+		if m.before.decode(m.cursor.Value[addressBytes:]); len(k.last) == 0 || wins && !k.replaces(m.before.place) {
+			wins, err = false, m.removeIfVanished(k.witnesses)
+			continue
+		}
+		k.last[0].inherit(&m.layout, &m.before, false)
+		err = m.replaced.Add(m.cursor.Value[:addressBytes], nil)
+	}
+	return wins, hadRow, err
+}
+
+func (m *merger) removeIfVanished(witnesses []place) error {
+	if m.before.decode(m.cursor.Value[addressBytes:]); !m.hasVanished(m.before.place, witnesses) {
+		return nil
+	}
+	return m.replaced.Add(m.cursor.Value[:addressBytes], nil)
+}
+
+// write adds a row to the table, and marks and counts those of some fields that lack their values.
+func (a *attempt) write(ctx context.Context, row []byte, fields []absent) error {
+	a.Rows++
+	a.Marked = countMarks(a.Marked, fields, 1)
+	return a.writer.add(ctx, a.mark(row, fields))
+}

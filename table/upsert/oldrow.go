@@ -1,0 +1,120 @@
+package upsert
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// oldRow is a row of the table. Its version has only the cells that were asked for.
+type oldRow struct {
+	version
+	key, source []byte
+}
+
+// readOld sets a.old to a row without cells. Its offset, source and marks are only read for details.
+func (a *attempt) readOld(r *rewrite.Reader, row int64, key []byte, details bool) error {
+	const microsPerMilli = 1000
+	old, l := &a.old, &a.layout
+	old.remove()
+	old.key, old.source = key, old.source[:0]
+	partition, partitionErr := r.Scalar(row, l.partition)
+	timestamp, err := r.Scalar(row, l.timestamp)
+	old.place = place{Partition: int32(partition.Number), Timestamp: timestamp.Number / microsPerMilli}
+	if partition.Null {
+		old.Partition = noPartition
+	}
+	if timestamp.Null {
+		old.Timestamp = columns.NoTimestamp
+	}
+	if err := cmp.Or(partitionErr, err); err != nil || !details {
+		return err
+	}
+	if r.Has(l.offset) { // the user may have dropped it
+		offset, err := r.Scalar(row, l.offset)
+		if old.Offset = offset.Number; err != nil {
+			return err
+		}
+	}
+	if r.Has(l.headers) {
+		defer a.rows.Reset()
+		err = r.Read(row, l.headers, l.headers+2, a.rows)
+		a.readMarks(old)
+	}
+	return err
+}
+
+// readCells gives a.old the cells of some leaves.
+func (a *attempt) readCells(r *rewrite.Reader, row int64, leaves []int) error {
+	defer a.rows.Reset()
+	for _, leaf := range leaves {
+		if err := r.Read(row, leaf, leaf+1, a.rows); err != nil {
+			return err
+		}
+	}
+	a.old.row = a.layout.appendRow(a.old.row[:0], a.rows)
+	return nil
+}
+
+// revisesRows reports whether the run may affect rows whose keys it does not have.
+func (c *Changes) revisesRows() bool { return len(c.truncations) > 0 || len(c.pending) > 0 }
+
+// revise adds the rows of a file that a truncation or an alteration affects to those that are removed, and writes the
+// altered ones again. It also takes the marks of removed rows off the counts.
+func (a *attempt) revise(ctx context.Context, file *oldFile, deleted, removed *rewrite.Positions) error {
+	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	whole, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns) // a reader passes each leaf once
+	if err != nil {
+		return err
+	}
+	defer whole.Close()
+	leaves := a.layout.stored(whole)
+	for row := range file.Rows {
+		if deleted.Has(row) || !removed.Has(row) && !a.revisesRows() {
+			continue
+		}
+		key, err := r.Scalar(row, a.layout.key)
+		if err := cmp.Or(err, a.readOld(r, row, key.Bytes, true)); err != nil {
+			return err
+		}
+		truncated, perhaps := a.truncates(&a.old)
+		if truncated || removed.Has(row) {
+			removed.Add(row)
+			a.Cleared = countMarks(a.Cleared, a.old.absent, -1)
+			continue
+		}
+		alterations := a.pendingFor(&a.old)
+		if perhaps {
+			alterations = append([]alteration{{field: wholeRow}}, alterations...)
+		}
+		if len(alterations) == 0 || a.old.Partition == noPartition {
+			continue
+		}
+		if err := a.readCells(whole, row, leaves); err != nil {
+			return err
+		}
+		if marked := len(a.old.absent); a.alter(&a.old.version, alterations) {
+			removed.Add(row)
+			if err := a.write(ctx, a.old.row, a.old.absent[marked:]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stored returns all leaves but those of the record's parts that a file lacks, because their column was dropped.
+func (l *layout) stored(r *rewrite.Reader) (leaves []int) {
+	for leaf := range l.isBytes {
+		if isPart := l.key <= leaf && leaf <= l.headers+2; !isPart || r.Has(leaf) {
+			leaves = append(leaves, leaf)
+		}
+	}
+	return leaves
+}

@@ -1,0 +1,91 @@
+package upsert
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// maxSightings take 5 MiB. Beyond them only new origins count: schemas then alternate, and show no order.
+const maxSightings = 100_000
+
+// originID is a source table with one version of its schemas.
+type originID struct {
+	source   string
+	row, key *connect.Shape
+}
+
+// origin is what the rows with one originID share.
+type origin struct {
+	originID
+	fields []string // the names that the table's columns have for row.Fields
+
+	// These are set once all records are added.
+	truncations []place
+	alterations []alteration
+}
+
+// sighting is a record whose origin differs from that of its table's previous record in the partition.
+type sighting struct {
+	place
+	origin int
+}
+
+// origins are those of a run.
+type origins struct {
+	list      []origin
+	sightings []sighting
+
+	index    map[originID]int
+	previous map[string]sighting // by source
+	last     sighting
+}
+
+// see returns the index of the origin of an event with a row.
+func (s *origins) see(event *connect.Event, at place, rows *columns.Rows) int {
+	if len(s.list) > 0 && s.last.Partition == at.Partition {
+		if o := &s.list[s.last.origin]; o.row == event.Row && o.key == event.Key && o.source == string(event.Source) {
+			return s.last.origin
+		}
+	}
+	id := originID{string(event.Source), event.Row, event.Key}
+	index, known := s.index[id]
+	if !known {
+		o := origin{originID: id}
+		for i := 0; id.row != nil && i < len(id.row.Fields); i++ {
+			o.fields = append(o.fields, rows.FieldOf(&event.Record, id.row.Fields[i].Column.Field))
+		}
+		index = len(s.list)
+		s.list, s.index[id] = append(s.list, o), index
+	}
+	s.last = sighting{at, index}
+	before, continues := s.previous[id.source]
+	continues = continues && before.Partition == at.Partition
+	if id.row == nil || continues && before.origin == index || known && len(s.sightings) >= maxSightings {
+		return index
+	}
+	if continues && at.compareTime(before.place) < 0 { // sorting by time must keep the partition's order
+		s.last.Timestamp, s.last.Processed = before.Timestamp, before.Processed
+	}
+	s.sightings, s.previous[id.source] = append(s.sightings, s.last), s.last
+	return index
+}
+
+// keyForm describes the fields of the primary key as far as they decide its text. It is empty if they are not known.
+func (o *origin) keyForm() string {
+	var fields []string
+	for i := 0; o.key != nil && i < len(o.key.Fields); i++ {
+		c := o.key.Fields[i].Column
+		if c.Type == columns.Int {
+			c.Type = columns.Long
+		}
+		if o.key.Fields[i].Required {
+			fields = append(fields, fmt.Sprintf("%s:%s:%d", c.Field, c.Type, c.Scale))
+		}
+	}
+	slices.Sort(fields)
+	return strings.Join(fields, ",")
+}

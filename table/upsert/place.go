@@ -1,0 +1,31 @@
+package upsert
+
+import "cmp"
+
+// place is the position of a record in the history of its topic.
+type place struct {
+	Partition int32 `json:"partition"`
+	Offset    int64 `json:"offset"`
+	Timestamp int64 `json:"timestamp"`           // Unix milliseconds
+	Processed int64 `json:"processed,omitempty"` // see connect.Event; it orders records of the same millisecond
+}
+
+// noPartition is that of a row that another engine has inserted.
+const noPartition = -1
+
+// compareTime orders records of different partitions.
+func (p place) compareTime(other place) int {
+	return cmp.Or(cmp.Compare(p.Timestamp, other.Timestamp), cmp.Compare(p.Processed, other.Processed))
+}
+
+// compareEvents orders the events of one source table. Debezium's own clock is in their order, even if brokers set the
+// timestamps.
+func (p place) compareEvents(other place) int {
+	switch {
+	case p.Partition == other.Partition:
+		return cmp.Compare(p.Offset, other.Offset)
+	case p.Processed != 0 && other.Processed != 0:
+		return cmp.Compare(p.Processed, other.Processed)
+	}
+	return p.compareTime(other)
+}
