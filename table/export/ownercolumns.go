@@ -100,7 +100,7 @@ func (e *Export) noteColumns(last, plan *Plan) {
 	for _, c := range places {
 		if c.Type == columns.TimeOfDay && c.ID == 0 &&
 			!slices.ContainsFunc(before, func(b columns.Place) bool { return b.Path == c.Path }) {
-			e.note("the new column %s has the type time, so Spark cannot read the table: --time-of-day text stores such "+
+			e.warn("the new column %s has the type time, so Spark cannot read the table: --time-of-day text stores such "+
 				"fields as strings", c.Path)
 		}
 	}
@@ -114,12 +114,20 @@ func (e *Export) noteColumns(last, plan *Plan) {
 		}
 		for _, c := range plan.Columns {
 			if c.ID == 0 && c.Name != f.Name && strings.EqualFold(c.Field, f.Name) {
-				e.note("the field %s gets the new column %s, because the table's column %s (%s) cannot take it", c.Field,
+				e.warn("the field %s gets the new column %s, because the table's column %s (%s) cannot take it", c.Field,
 					c.Name, f.Name, f.Type)
 			}
 		}
 	}
 	if len(before) == 0 && len(unfilled) > 0 {
-		e.note("no sampled field fills these columns of the table, so they stay null: %s", strings.Join(unfilled, ", "))
+		e.warn("no sampled field fills these columns of the table, so they stay null: %s", strings.Join(unfilled, ", "))
+	}
+}
+
+func (e *Export) warn(format string, args ...any) {
+	if e.Warn == nil {
+		e.note(format, args...)
+	} else {
+		e.Warn(format, args...)
 	}
 }

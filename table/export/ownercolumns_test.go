@@ -103,3 +103,17 @@ func TestPropertiesAreSetAndRemovedWithoutNewRecords(t *testing.T) {
 	w.export()
 	same(t, w.keys(""), before)
 }
+
+func TestAnExistingTimeColumnBecomesTextInItsPartitions(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.request.Layout.PartitionBy = "n"
+	encode := w.useRegistry().Avro("t-value", typedtest.Record(`{"name":"n","type":"int"},`+
+		`{"name":"opens","type":{"type":"int","logicalType":"time-millis"}}`))
+	for n, kind := range []string{"", timeAsText} {
+		w.request.Layout.TimeOfDay = kind
+		w.add(0, encode(fields{"n": n, "opens": 32400500}))
+		w.export()
+	}
+	w.checkJoined(map[string]string{"opens": "09:00:00.5 09:00:00.5", "other": ""})
+	same(t, w.partitions(), []string{"0: 1", "1: 1"})
+}

@@ -36,6 +36,8 @@ type Export struct {
 	// nil.
 	Note  func(format string, args ...any)
 	Watch func() (stop func())
+	// Warn is Note for what the user should act on. If it is nil, Note is used.
+	Warn func(format string, args ...any)
 	// Scratch is a folder of FS for files that are not complete. It needs room for about two splits a job.
 	FS      vfs.FS
 	Scratch string

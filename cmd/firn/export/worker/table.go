@@ -107,6 +107,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Source: &r.source, Table: t.destination, Lineage: brokers, Compaction: brokers.Compaction, Schemas: t.schemas,
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
 		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) }, Overlap: overlap,
+		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) },
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,
