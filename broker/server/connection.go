@@ -85,7 +85,7 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 	}
 	c.metrics = s.metrics.listener(listenerName)
 	c.frames = frameReader{connection: c, lastRead: time.Now()}
-	c.sender.init(conn, s.pool, c.metrics, s.answers.contended)
+	c.sender.init(conn, s.pool, c.metrics, s.answers.Contended)
 	c.tune()
 	c.beginSession()
 	return c
@@ -272,7 +272,7 @@ func (c *connection) handle(frame frame) error {
 	req.Body = nil
 	c.frames.release(frame)
 	if err != nil {
-		c.server.answers.adjust(-taken)
+		c.server.answers.Adjust(-taken)
 		return err
 	}
 	pending.times.handled = c.clock()
@@ -287,14 +287,14 @@ func (c *connection) awaitRoom(key int16, frame frame) (waited time.Duration, ta
 	if key == wire.KeyProduce {
 		return frame.waited, 0, nil
 	}
-	if c.server.answers.tryTake(expectedAnswer) {
+	if c.server.answers.TryTake(expectedAnswer) {
 		return frame.waited, expectedAnswer, nil
 	}
 	if err := c.sendUnsent(); err != nil {
 		return 0, 0, err
 	}
 	began := c.clock()
-	if err := c.server.answers.take(c.info.Context, expectedAnswer, nil); err != nil {
+	if err := c.server.answers.Take(c.info.Context, expectedAnswer, nil); err != nil {
 		return 0, 0, err
 	}
 	return frame.waited + c.clock() - began, expectedAnswer, nil
@@ -315,7 +315,7 @@ func (c *connection) charge(reply *pendingReply, taken int64) {
 		default: // the writer was told, or there is none
 		}
 	}
-	c.server.answers.adjust(reply.bytes - reply.heavy - taken)
+	c.server.answers.Adjust(reply.bytes - reply.heavy - taken)
 }
 
 // run calls the handler. A panic in it costs this connection and no other.
@@ -435,7 +435,7 @@ func (c *connection) settle(reply pendingReply) {
 	if reply.bytes > 0 {
 		c.held.Add(-reply.bytes)
 		c.server.heavyAnswers.Add(-reply.heavy)
-		c.server.answers.adjust(reply.heavy - reply.bytes)
+		c.server.answers.Adjust(reply.heavy - reply.bytes)
 	}
 	if reply.queued > 0 {
 		c.answers.Release(reply.queued)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 const (
@@ -57,7 +58,7 @@ type frame struct {
 	*wire.Buffer
 	size    int   // of the frame; the buffer may have more
 	counted int64 // bytes taken from a budget
-	budget  *memory
+	budget  *memory.Pool
 	waited  time.Duration // how long that took
 }
 
@@ -178,7 +179,7 @@ func (r *frameReader) count(f *frame, size int) error {
 	}
 	requests := r.connection.requestMemory()
 	f.budget = requests
-	if requests.tryTake(int64(size)) {
+	if requests.TryTake(int64(size)) {
 		f.counted, r.holding = int64(size), true
 		return nil
 	}
@@ -186,7 +187,7 @@ func (r *frameReader) count(f *frame, size int) error {
 		return err
 	}
 	began := r.connection.clock()
-	if err := requests.take(r.connection.info.Context, int64(size), nil); err != nil {
+	if err := requests.Take(r.connection.info.Context, int64(size), nil); err != nil {
 		return err
 	}
 	f.counted, f.waited = int64(size), r.connection.clock()-began
@@ -201,7 +202,7 @@ func (r *frameReader) release(f frame) {
 	f.Release()
 	r.holding = false
 	if f.counted > 0 {
-		f.budget.adjust(-f.counted)
+		f.budget.Adjust(-f.counted)
 	}
 }
 
@@ -303,7 +304,7 @@ func (r *frameReader) due(now time.Time) (time.Time, error) {
 	}
 	paused := r.lastRead.Add(config.FrameTimeout)
 	whole := r.frameBegan.Add(config.FrameTimeout)
-	if !r.holding || !r.connection.server.requests.contended() { // nobody waits for what the frame holds
+	if !r.holding || !r.connection.server.requests.Contended() { // nobody waits for what the frame holds
 		whole = whole.Add(time.Duration(r.frameSize) * time.Second / minBytesPerSecond)
 	}
 	if whole.Before(paused) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // loginMemory has room for a thousand large tokens at once. Passwords and most tokens are too small to count.
@@ -16,7 +17,7 @@ var errLoginTimeout = errors.New("the client did not authenticate in time")
 // RequireLogins has clients log in at the listeners that logins knows. Until one has, only its ApiVersions are
 // dispatched. It is called before Run.
 func (s *Server) RequireLogins(logins *login.Service) {
-	s.logins, s.ofLogins = logins, newMemory(loginMemory)
+	s.logins, s.ofLogins = logins, memory.NewPool(loginMemory)
 }
 
 // beginSession gives a connection a session if its listener has SASL.
@@ -36,7 +37,7 @@ func (c *connection) endSession() {
 func (c *connection) awaitsLogin() bool { return c.session != nil && !c.session.LoggedIn() }
 
 // requestMemory is what the connection's frames count against: strangers cannot keep users waiting.
-func (c *connection) requestMemory() *memory {
+func (c *connection) requestMemory() *memory.Pool {
 	if c.awaitsLogin() {
 		return c.server.ofLogins
 	}

@@ -145,12 +145,12 @@ func TestS13StrangersHaveMemoryOfTheirOwn(t *testing.T) {
 			r.dial().send(saslHandshake(0, login.Plain), []byte{0, 0, 0x80, 0, 1, 2, 3, 4}) // of 32 KiB
 		}
 		synctest.Wait()
-		if own, shared := r.ofLogins.used.Load(), r.requests.used.Load(); own != loginMemory || shared != 0 {
+		if own, shared := r.ofLogins.Used(), r.requests.Used(); own != loginMemory || shared != 0 {
 			t.Errorf("strangers hold %d bytes of their own and %d of the users'", own, shared)
 		}
 		r.dial().logIn(1, "alice", "a", 0).expectUser("alice")
-		if time.Sleep(login.Timeout + time.Second); r.ofLogins.used.Load() != 0 || r.open() != 1 {
-			t.Errorf("%d bytes and %v connections are left", r.ofLogins.used.Load(), r.open())
+		if time.Sleep(login.Timeout + time.Second); r.ofLogins.Used() != 0 || r.open() != 1 {
+			t.Errorf("%d bytes and %v connections are left", r.ofLogins.Used(), r.open())
 		}
 	})
 }

@@ -12,53 +12,6 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-func TestMemoryMakesThoseWaitWhoWouldNeedTooMuch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(100)
-		take := func(n int64) <-chan error {
-			done := make(chan error, 1)
-			go func() { done <- m.take(t.Context(), n, nil) }()
-			synctest.Wait()
-			return done
-		}
-		if err := m.take(t.Context(), 70, nil); err != nil {
-			t.Fatal(err)
-		}
-		large, small := take(40), take(20)
-		if len(large) != 0 || len(small) != 0 || !m.contended() {
-			t.Error("whoever comes later overtakes, or nobody waits")
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		gone := make(chan error, 1)
-		go func() { gone <- m.take(ctx, 10, nil) }()
-		synctest.Wait()
-		cancel()
-		if err := <-gone; err == nil {
-			t.Error("a wait outlived its context")
-		}
-		m.adjust(-10)
-		if err := <-large; err != nil {
-			t.Error(err)
-		}
-		m.adjust(-60)
-		if err := <-small; err != nil {
-			t.Error(err)
-		}
-		m.adjust(1000) // an answer that is there already
-		if m.tryTake(1) {
-			t.Error("there is room beyond the limit")
-		}
-		m.adjust(-1060)
-		if err := m.take(t.Context(), 500, nil); err != nil { // more than there may ever be
-			t.Error(err)
-		}
-		m.adjust(-500)
-		if used := m.used.Load(); used != 0 || m.contended() {
-			t.Errorf("%d bytes are left, contended: %v", used, m.contended())
-		}
-	})
-}
-
 // heap answers each request with memory of its own, at once or from the writer, and remembers the most there was.
 type heap struct {
 	counted
@@ -98,7 +51,7 @@ func TestAnswersThatAreNotTakenStayWithinTheMemory(t *testing.T) {
 		if most := h.most.Load(); most < limit-1 || most > limit+limit/2 {
 			t.Errorf("%d answers were in memory, %d have room", most, limit)
 		}
-		if used := h.server.answers.used.Load(); used < (limit-1)<<20 {
+		if used := h.server.answers.Used(); used < (limit-1)<<20 {
 			t.Errorf("%d bytes are accounted for", used)
 		}
 		good := h.server.dial()

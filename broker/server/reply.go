@@ -8,6 +8,10 @@ import (
 // errNoAnswer is a handler's mistake: a reply that was to be an answer had none.
 var errNoAnswer = errors.New("the handler returned no response")
 
+// expectedAnswer is reserved for a response before its size is known, and corrected afterwards whatever the limit. A
+// writer whose connection holds responses never waits, so that they are sent and their memory is released.
+const expectedAnswer = 1 << 20
+
 // writeReplies is the connection's writer: it waits for each queued reply in turn and sends it. Replies that are ready
 // together are sent together.
 func (c *connection) writeReplies() {
@@ -177,14 +181,14 @@ func (c *connection) complete(reply *pendingReply) (err error) {
 		default:
 		}
 		if c.held.Load() > 0 {
-			c.server.answers.adjust(expectedAnswer)
-		} else if err := c.server.answers.take(c.info.Context, expectedAnswer, c.holds); err != nil {
+			c.server.answers.Adjust(expectedAnswer)
+		} else if err := c.server.answers.Take(c.info.Context, expectedAnswer, c.holds); err != nil {
 			return err
 		}
 		reply.Finish, reply.Cancel = nil, nil
 		defer func() {
 			if recovered := recover(); recovered != nil {
-				c.server.answers.adjust(-expectedAnswer)
+				c.server.answers.Adjust(-expectedAnswer)
 				err = c.panicked(recovered)
 			}
 		}()

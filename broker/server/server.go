@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -43,9 +44,9 @@ type Server struct {
 	slots    *connectionSlots
 	pacer    *pacer
 	rate     addressRate
-	requests *memory       // frames of all connections that are being read or handled
-	answers  *memory       // answers of all connections that are not yet sent
-	ofLogins *memory       // in place of requests, for clients that have yet to log in
+	requests *memory.Pool  // frames of all connections that are being read or handled
+	answers  *memory.Pool  // answers of all connections that are not yet sent
+	ofLogins *memory.Pool  // in place of requests, for clients that have yet to log in
 	draining chan struct{} // closed when the stop begins
 	lastID   atomic.Uint64
 	serving  sync.WaitGroup // connections, those that rest included
@@ -82,8 +83,8 @@ func New(
 		pool:        wire.NewPool(config.MaxPooledBytes),
 		slots:       newConnectionSlots(config.ConnectionLimits),
 		pacer:       newPacer(config.MaxConnectionCreationRate),
-		requests:    newMemory(config.MaxInFlightBytes),
-		answers:     newMemory(config.MaxInFlightBytes),
+		requests:    memory.NewPool(config.MaxInFlightBytes),
+		answers:     memory.NewPool(config.MaxInFlightBytes),
 		limits:      config.ConnectionLimits,
 		draining:    make(chan struct{}),
 		connections: make(map[*connection]struct{}),

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
@@ -25,6 +26,8 @@ type Base struct {
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // of all parts
 	Disks *Disks        // nil on a node that nobody can join
+	// Memory is the budget from which every listener reserves.
+	Memory *memory.Budget
 	// Crashed says that the logs were not closed cleanly.
 	Crashed bool
 	// leftIn is the broker epoch of the last stop if that was a clean one, else as in controller.Registration.
@@ -38,6 +41,7 @@ func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, 
 		return nil, err
 	}
 	b := &Base{Metadata: metadata, Heavy: options.newHeavy(parts)}
+	b.Memory = memory.NewBudget(metadata.Config.Server.MaxInFlightBytes)
 	if options.Opening != nil {
 		options.Opening(b)
 	}
