@@ -278,6 +278,7 @@ func TestErasureDecodesAKeyOnlyWithTheSchemaOfItsRow(t *testing.T) {
 		b.Append(0, other[5:], value, byNumber)
 		b.Append(0, ordered[5:], value, record.Header{Key: "null"}, byNumber)
 		b.Append(0, ordered[5:], value, record.Header{Key: schema.KeyHeader, Value: append([]byte{1}, guid.GUID[:]...)})
+		b.Append(0, ordered[5:], value, record.Header{Key: "apicurio.key.globalId", Value: []byte{7: 1}})
 	})
 	w.export()
 	forms, _, err := TableKeys(t.Context(), w.request.Layout, registry, "t", [][]byte{ordered[5:]})
@@ -290,7 +291,7 @@ func TestErasureDecodesAKeyOnlyWithTheSchemaOfItsRow(t *testing.T) {
 		}
 		return found
 	}
-	if rows, err := w.erase(w.bucket, erasure); err != nil || rows != 2 || !slices.Equal(erased, []int64{2, 3}) {
+	if rows, err := w.erase(w.bucket, erasure); err != nil || rows != 3 || !slices.Equal(erased, []int64{2, 3, 4}) {
 		t.Errorf("erased %d rows at %v: %v", rows, erased, err)
 	}
 }

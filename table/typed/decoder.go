@@ -110,17 +110,29 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 	return d.events.DecodeTree(r)
 }
 
-func lastHeader(r *columns.Record, name string) []byte {
+// lastHeader is schema.Header.
+func lastHeader(r *columns.Record, name string) (value []byte) {
 	for _, header := range slices.Backward(r.Headers) {
 		if string(header.Key) == name {
 			return header.Value
 		}
+		if value == nil && string(header.Key) == schema.ApicurioHeader(name) && schema.IsGlobalID(header.Value) {
+			value = header.Value
+		}
 	}
-	return nil
+	return value
 }
 
 // read decodes Avro or Protobuf into the reader's tree. For a JSON Schema it returns the valid text.
 func (d *Decoder) read(frame schema.Frame) (text []byte, err error) {
+	text, err = d.readFrame(frame)
+	if other, found := frame.Instead(err); found && !EndsRun(err) {
+		return d.readFrame(other)
+	}
+	return text, err
+}
+
+func (d *Decoder) readFrame(frame schema.Frame) (text []byte, err error) {
 	payload, err := d.use(frame)
 	switch {
 	case err != nil:

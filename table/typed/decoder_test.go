@@ -18,9 +18,12 @@ func TestAKeyHasOneTextInEverySchemaAndFormat(t *testing.T) {
 	const id, shop = `{"name":"id","type":"int"}`, `{"name":"shop","type":"string"}`
 	fields := object{"id": 1, "shop": "é", "more": nil}
 	first := tb.Avro("t-key", typedtest.Record(id+","+shop))(fields)
+	apicurio := []columns.Header{{Key: []byte("apicurio.key.globalId"), Value: []byte{7: 1}}}
 	guid := columns.Header{Key: []byte(schema.KeyHeader), Value: []byte("\x01" + first[1:5] + strings.Repeat("g", 12))}
 	for _, record := range []columns.Record{
 		{Key: []byte(first)},
+		{Key: []byte(first[5:]), Headers: apicurio},
+		{Key: []byte(first), Headers: apicurio},
 		{Key: []byte(first[5:]), Headers: []columns.Header{guid}},
 		{Key: []byte(tb.Avro("t-key", typedtest.Record(shop+`,{"name":"more","type":["null","int"]},`+id))(fields))},
 		{Key: []byte(tb.protobuf(proto3+"message K { string shop = 1; int64 id = 2; }").encode(0, `{"id":1,"shop":"é"}`))},
