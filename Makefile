@@ -73,6 +73,7 @@ export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_ICEBERG ?= $(CACHE)/iceberg
 export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
+export FIRN_1F846B96 ?= $(CACHE)/release/1f846b96/firn
 export FIRN_DEBEZIUM ?= $(CACHE)/debezium
 export FIRN_ICEBERG_SERVLET ?= $(CACHE)/iceberg-servlet
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
@@ -143,7 +144,7 @@ long-faults: build python ## inject every fault of `make faults` and three more,
 long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
 	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m ./integration/process -run ^TestLongCPUOverload
 
-long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark iceberg-servlet ## kill export and import fifty times each; test Spark with HDFS and Iceberg
+long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark iceberg-servlet $(CACHE)/release/1f846b96/firn ## kill export and import fifty times each; test Spark with HDFS and Iceberg
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/tables -run ^TestLong \
 		-skip '$(LONG_UPSERTS)'
 
