@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -33,11 +34,14 @@ func (m repairMark) String() string { return fmt.Sprintf("%d:%x", m.sequence, m.
 // repairMarkOf reports whether a table has a mark that no rollback has passed.
 func repairMarkOf(table *iceberg.Table) (m repairMark, valid bool) {
 	if _, err := fmt.Sscanf(table.Properties[keyRepaired], "%d:%x", &m.sequence, &m.basis); err != nil {
-		return m, false
+		return repairMark{}, false
 	}
 	for s := range table.Ancestors() {
-		if s.SequenceNumber <= m.sequence {
-			return m, s.SequenceNumber == m.sequence
+		if s.SequenceNumber == m.sequence {
+			break
+		}
+		if s.SequenceNumber < m.sequence {
+			return repairMark{}, false
 		}
 	}
 	return m, true
@@ -72,26 +76,34 @@ func (e *Export) repair(ctx context.Context, result *Result) error {
 		return err
 	}
 	now := repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
-	if counted && now == mark || now == t.repaired {
+	if now == mark || now == t.repaired {
 		return nil
 	}
-	if !counted || now.basis != mark.basis || plan.Layout.Upserts() && valuesIn(MisfitsOf(t.loaded)) <= maxRecounted {
+	if now.basis != mark.basis || plan.Layout.Upserts() && valuesIn(MisfitsOf(t.loaded)) <= maxRecounted {
 		mark.sequence = 0
 	}
-	if err := e.repairSince(ctx, plan, mark.sequence); err != nil {
+	switch err := e.repairSince(ctx, plan, mark.sequence); {
+	case errors.Is(err, ErrBusy) || errors.Is(err, errStale):
+		e.note("another writer is changing the table, so the next run repairs the values in the column other")
+		return nil
+	case err != nil:
 		return fmt.Errorf("%w: move values from the column other: %w", ErrMaintenance, err)
 	}
-	left := MisfitsOf(t.loaded)
 	t.repaired = repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
-	for i := range result.Misfits {
-		if m := &result.Misfits[i]; isInOther(*m) {
+	result.forgetRepaired(MisfitsOf(t.loaded))
+	return nil
+}
+
+// forgetRepaired limits the run's misfits to those that the table has left.
+func (r *Result) forgetRepaired(left []columns.Misfit) {
+	for i := range r.Misfits {
+		if m := &r.Misfits[i]; isInOther(*m) {
 			m.Values = min(m.Values, valuesIn(slices.DeleteFunc(slices.Clone(left), func(other columns.Misfit) bool {
 				return other.Field != m.Field
 			})))
 		}
 	}
-	result.Misfits = slices.DeleteFunc(result.Misfits, func(m columns.Misfit) bool { return m.Values == 0 })
-	return nil
+	r.Misfits = slices.DeleteFunc(r.Misfits, func(m columns.Misfit) bool { return m.Values == 0 })
 }
 
 // valuesIn counts the values in "other".
@@ -197,8 +209,11 @@ func (e *Export) followSurvey(ctx context.Context, plan *Plan, s *survey) (chang
 		return false, err
 	}
 	evidence := columns.Evidence{Needs: func() columns.Needs { return s.repair.Needs }, ByValue: true}
-	if plan.Columns, err = e.follow(ctx, plan, seen, evidence); err != nil || reflect.DeepEqual(plan.Columns, before) {
+	if plan.Columns, err = e.follow(ctx, plan, seen, evidence); err != nil {
 		return false, err
+	}
+	if reflect.DeepEqual(plan.Columns, before) && hasIDs(before) { // a killed run may have left columns to add
+		return false, nil
 	}
 	if err := e.replaceColumns(ctx, plan); err != nil {
 		return false, err
