@@ -63,7 +63,7 @@ func (t *Table) setSchema(commit *Commit, schema *Schema) {
 // RefersTo reports whether a partition spec, a sort order or the identifier fields need a column to keep its id.
 func (m *Metadata) RefersTo(id int) bool {
 	var identifiers []int
-	var orders []Spec                                                            // their fields name their columns in the same way
+	var orders []Spec                                                            // they also have source ids
 	_ = json.Unmarshal(m.Schema().unknown["identifier-field-ids"], &identifiers) // both may be absent
 	_ = json.Unmarshal(m.unknown["sort-orders"], &orders)
 	return slices.Contains(identifiers, id) || slices.ContainsFunc(slices.Concat(m.Specs, orders), func(s Spec) bool {
