@@ -11,3 +11,12 @@ journey("a topic shows the state and the error of its table", node, async (page,
   await sees(page, "the table was created with firn.export.mode=append");
   await examineThemes(page, "table");
 });
+
+journey("a table with values outside its columns says what to do", node, async (page, broker) => {
+  const settings = ["table=shop.prices", "interval.ms=1000", "schema=infer", "types=price=double"];
+  await broker.firn(`topic create prices ${settings.map((setting) => `-c firn.export.${setting}`).join(" ")}`);
+  await broker.firn("produce prices", '{"price":"n/a"}\n');
+  await page.goto("#/topics/prices/partitions");
+  await sees(page, "incomplete");
+  await sees(page, "firn.export.max.misfits=1");
+});

@@ -1,0 +1,54 @@
+package export
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/table/iceberg"
+)
+
+func TestATableKeepsItsMisfitsUntilARepairOrARollback(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.request.Layout.Schema = SchemaInfer
+	has := func(want int64) *iceberg.Snapshot {
+		t.Helper()
+		same(t, CountMisfits(MisfitsOf(w.table())), want)
+		return w.table().Current()
+	}
+	export := func(values ...string) {
+		w.add(0, values...)
+		w.export()
+	}
+	export(`{"n":1}`)
+	clean := has(0)
+	same(t, w.table().Properties[keyMisfits], "")
+	export(`{"n":"n/a"}`)
+	first := has(1)
+	export(`{"n":2}`)
+	has(1)
+	export(`{"n":"n/a"}`, `{"n":"none"}`)
+	has(3)
+	for want, to := range []*iceberg.Snapshot{clean, first} {
+		w.rollBack(to)
+		has(int64(want))
+		w.export()
+		has(3)
+	}
+	own := w.table().Snapshots
+	w.commitAsOther()
+	w.expire(own...)
+	has(3)
+	export(`{"n":3}`)
+	broken := has(3)
+	_, err := iceberg.Update(t.Context(), catalogOf(w.bucket), func(table *iceberg.Table) (*iceberg.Change, error) {
+		summary, err := carriedPosition(table)
+		same(t, CountMisfits(parseMisfits(summary[keyMisfits])), int64(3))
+		repair := &iceberg.Change{Summary: summary}
+		setMisfits(repair, table, nil)
+		return repair, err
+	})
+	must(t, err)
+	export(`{"n":4}`)
+	has(0)
+	w.rollBack(broken)
+	has(3)
+}
