@@ -34,7 +34,7 @@ func TestAReadReplicaServesAnArchiveThroughItsPromotion(t *testing.T) {
 	runWith(t, archiveLayout, func(w *world) {
 		w.archiveHistory()
 		w.source.Commit("readers", "t", 0, 5)
-		time.Sleep(twoGroupPolls)
+		time.Sleep(w.Takes(twoGroupPolls, 2*time.Minute))
 		replica := w.NewHost("replica", objectstore.NewMemory(), "firn.attach=s3://bucket")
 		replica.Equip = func(d *firn.Dependencies) { d.Sources = func(string) objectstore.Bucket { return w.target.bucket } }
 		replica.Start()
@@ -46,7 +46,7 @@ func TestAReadReplicaServesAnArchiveThroughItsPromotion(t *testing.T) {
 		w.Equal("the offset and its epoch", []any{offsets["t"][0].At, offsets["t"][0].LeaderEpoch}, "[5 -1]")
 		w.promote()
 		w.target.Write("t", 0, "own")
-		time.Sleep(10 * time.Second)
+		time.Sleep(w.Takes(10*time.Second, 2*time.Minute))
 		w.Equal("further records", w.Poll(consumer), "6:own")
 	})
 }

@@ -303,7 +303,7 @@ func TestARestoreKeepsWhichGroupsFollowTheSource(t *testing.T) {
 		w.source.setShareStart("workers", 4)
 		w.target.Commit("moved", "orders", 0, 5)
 		w.Equal("the share group", w.target.takeShared("workers"), "4:e 5:f")
-		time.Sleep(twoGroupPolls)
+		time.Sleep(w.Takes(twoGroupPolls, 2*time.Minute))
 		id := w.target.Image().ClusterID
 		w.target.Crash(machine.LoseNothing)
 		w.target = w.newCluster("restored", 1, w.target.bucket, withBucket)

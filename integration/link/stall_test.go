@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,7 +61,7 @@ func TestALargeBatchIsCopiedBesideBusyPartitionsWithoutAFetchSession(t *testing.
 				client.Produce(w.Context(), &kgo.Record{Topic: "t", Partition: 3, Value: value}, nil)
 			}
 		}
-		ends, err := w.target.Admin().ListEndOffsets(w.Ctx(), "t")
+		ends, err := kadm.NewClient(w.target.Client(kgo.ClientID("firn"))).ListEndOffsets(w.Ctx(), "t") // without waiting
 		w.Must(err)
 		w.Equal("records in the copy of partition 3", ends["t"][3].Offset, 1)
 	})

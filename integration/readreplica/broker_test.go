@@ -110,8 +110,8 @@ func TestAFetchBeyondTheEndWaits(t *testing.T) {
 		w.Equal("error code", r.Fetch("orders", 3, time.Second).ErrorCode, 0)
 		w.Equal("it has waited", time.Since(begun) >= time.Second, true)
 		w.source.Write("orders", 0, "b c d")
-		w.Equal("high watermark", r.Fetch("orders", 3, 30*time.Second).HighWatermark, 4)
-		w.Equal("it has ended with the upload", time.Since(begun) < 10*time.Second, true)
+		w.Equal("high watermark", r.Fetch("orders", 3, w.Takes(30*time.Second, 5*time.Minute)).HighWatermark, 4)
+		w.Equal("it has ended with the upload", time.Since(begun) < w.Takes(10*time.Second, 2*time.Minute), true)
 		w.Equal("records after the upload", w.Poll(consumer), "3:d")
 	})
 }
@@ -123,7 +123,7 @@ func TestTransactionsAppearPartitionByPartitionAndNeverAborted(t *testing.T) {
 		topic, _ := w.source.Image().Heading("orders")
 		w.source.Bucket.SetRules(refuse(segment.Prefix(w.source.Image().ClusterID, kafka.TopicIDPartition{ID: topic.ID, Partition: 1})))
 		consumer := w.replica().Client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		producer := w.source.Client(kgo.TransactionalID("job"))
+		producer := w.source.Client(kgo.TransactionalID("job"), kgo.TransactionTimeout(10*time.Minute))
 		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 			w.Must(producer.BeginTransaction(), w.Send(producer, "orders", 0, "first"), w.Send(producer, "orders", 1, "second"))
 			settle()

@@ -53,7 +53,7 @@ func TestAReplicaFollowsAnErasureOfSegmentsThatItFoundWithoutACheckpoint(t *test
 		stopped.Stop()
 		w.source = w.newSource("restored", w.bucket).restore(cluster)
 		w.source.Post("/api/v1/erasures/topics/orders", "a")
-		time.Sleep(time.Minute)
+		time.Sleep(w.Takes(time.Minute, 30*time.Minute))
 		w.Equal("state", w.source.Image().Erasures[0].Stage, "done")
 		for _, r := range []*host{running, stopped.start(), w.replica()} {
 			w.Equal("records at "+r.Name, r.Read("orders"), "1:b1 3:b2")

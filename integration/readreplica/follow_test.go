@@ -1,6 +1,7 @@
 package readreplica
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ func TestAReadThatMissesAnObjectDoesNotWaitForThePoll(t *testing.T) {
 		w.upload("a1 a2", "b1")
 		r := w.replica("firn.attach.poll.ms=3600000")
 		w.Must(w.source.Alter("orders", "cleanup.policy", "compact"))
-		time.Sleep(2 * time.Minute)
+		time.Sleep(w.Takes(2*time.Minute, 30*time.Minute))
 		w.Equal("error code", r.Fetch("orders", 0, time.Second).ErrorCode, 0)
 		w.Equal("records", r.Read("orders"), "1:a2 2:b1")
 	})
@@ -104,7 +105,8 @@ func TestSegmentsThatNoCheckpointNamesAreFoundAndKept(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("orders", 2)
 		w.upload("a")
-		running, older := w.replica("firn.attach.poll.ms=2000"), len(w.keys("/meta/ckpt/"))
+		poll := w.Takes(2*time.Second, 20*time.Second) // 30 of them must outlast the next steps
+		running, older := w.replica(fmt.Sprint("firn.attach.poll.ms=", poll.Milliseconds())), len(w.keys("/meta/ckpt/"))
 		w.seen.SetRules(refuse(""))
 		w.source.create("later", 1)
 		settle()
@@ -117,7 +119,7 @@ func TestSegmentsThatNoCheckpointNamesAreFoundAndKept(t *testing.T) {
 
 		w.Equal("records at a new replica", w.replica().Read("orders"), "0:a 1:b")
 		w.Equal("records before the source is taken to be silent", running.Read("orders"), "0:a")
-		time.Sleep(time.Minute)
+		time.Sleep(30 * poll)
 		w.Equal("records afterwards", running.Read("orders"), "0:a 1:b")
 		w.Equal("topics", running.Topics(), "[orders]")
 		putBack()
@@ -166,7 +168,7 @@ func TestTopicsAreFollowedByTheirIDs(t *testing.T) {
 		w.Must(err)
 		w.source.Write("orders", 1, "added")
 		w.source.DeleteTopic("old")
-		time.Sleep(2 * time.Minute)
+		time.Sleep(w.Takes(2*time.Minute, 30*time.Minute))
 		w.Equal("records of both partitions", r.Read("orders"), "0:added 0:new")
 		w.Equal("topics", r.Topics(), "[orders]")
 		w.Equal("deleted topics after the due time", len(slices.Collect(r.Image().DeletedTopics())), 0)

@@ -156,14 +156,10 @@ func (h *host) partition() *image.Partition {
 }
 
 // settle lets records reach the bucket, a checkpoint and the replicas.
-func settle() { wait(7*time.Second, 2*time.Minute) }
-
-// wait sleeps for as long as some background work takes with shortened timers, or with the defaults.
-func wait(shortened, byDefault time.Duration) {
-	if *defaultTimers {
-		shortened = byDefault
+func settle() {
+	if time.Sleep(7 * time.Second); *defaultTimers {
+		time.Sleep(2 * time.Minute)
 	}
-	time.Sleep(shortened)
 }
 
 // keys lists the objects whose keys contain a text.

@@ -118,7 +118,8 @@ func TestShareGroupsRepeatNothingAfterElectionsInEitherCluster(t *testing.T) {
 			if i == 2 {
 				w.source.NewEpoch()
 			}
-			w.upload("b")
+			w.source.Write("orders", 0, "b")
+			w.Eventually("the end offset", func() any { return r.partition().Tier.End }, i+2) // before the lock expires
 			w.Equal("new records", w.Poll(consumer), fmt.Sprint(i+1, ":b"))
 		}
 	})
@@ -309,7 +310,7 @@ func TestTheReceiptNamesDeadLetterTopics(t *testing.T) {
 		w.source.create("other", 1)
 		w.orders("a")
 		w.source.eraseKey("a")
-		time.Sleep(2 * time.Minute)
+		time.Sleep(w.Takes(2*time.Minute, 30*time.Minute))
 		img := w.source.Image()
 		w.Equal("stage", img.Erasures[0].Stage, image.ErasureDone)
 		unreached := erase.Describe(img, img.Erasures[0]).Receipt.Unreached

@@ -108,7 +108,7 @@ func (w *World) Poll(client *kgo.Client) string {
 	w.Helper()
 	var all []string
 	for {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), w.Takes(3*time.Second, 6*time.Second))
 		fetches := client.PollFetches(ctx)
 		cancel()
 		if errors.Is(fetches.Err(), context.DeadlineExceeded) {

@@ -68,13 +68,18 @@ func (w *World) Equal(what string, got, want any) {
 	}
 }
 
+// Takes returns how long some background work needs: with shortened timers, or with the defaults.
+func (w *World) Takes(shortened, byDefault time.Duration) time.Duration {
+	if w.DefaultTimers {
+		return byDefault
+	}
+	return shortened
+}
+
 // Eventually is Equal for a value that may take two minutes to get there, or ten with default timers.
 func (w *World) Eventually(what string, get func() any, want any) {
 	w.Helper()
-	got, patience := get(), 2*time.Minute
-	if w.DefaultTimers {
-		patience = 10 * time.Minute
-	}
+	got, patience := get(), w.Takes(2*time.Minute, 10*time.Minute)
 	for start := time.Now(); fmt.Sprint(got) != fmt.Sprint(want) && time.Since(start) < patience; got = get() {
 		<-time.After(250 * time.Millisecond)
 	}
