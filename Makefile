@@ -106,7 +106,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links long-disasters long-race-rest long-race-parts
+	long-links long-timers long-disasters long-race-rest long-race-parts
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -133,6 +133,9 @@ long-replicas: build versitygw python java ## replay through three read replicas
 long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \
 	  -run '^TestLongLink' -args -link-rounds 3
+
+long-timers: ## test links and read replicas with the default intervals of background work
+	CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers
 
 long-disasters: build versitygw gopeers python node java iceberg spark ## restore three nodes under Kafka Streams, imports and exports; read across the gap with seven clients
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \
