@@ -70,6 +70,11 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	switch {
 	case errors.Is(err, errNoSchema) && !d.Schemas:
 		payload = bytes.TrimSpace(record.Value)
+	case errors.Is(err, errNoSchema) && d.Debezium:
+		if _, reason := e.openEnvelope(bytes.TrimSpace(record.Value)); IsNoChange(reason) {
+			err = fmt.Errorf("%w, and %w", err, reason)
+		}
+		return nil, err
 	case err != nil:
 		return nil, err
 	}

@@ -76,6 +76,13 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err != nil {
 		return nil, err
 	}
+	if e.Table != nil {
+		missed, err := glanceAt(ctx, e.Source, e.Table.unsampled)
+		if err != nil {
+			return nil, err
+		}
+		glances = append(missed, glances...)
+	}
 	seen, err := e.sample(ctx, plan, glances)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,8 @@ type Table struct {
 	loaded  *iceberg.Table // nil while it does not exist
 	guessed bool           // no snapshot has its position
 
+	unsampled []Range // records that the next sample must have
+
 	maintained time.Time // when maintenance last started
 	newDay     bool      // a commit since then was the first of its day
 

@@ -84,6 +84,9 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	}
 	defer u.changes.Close()
 	err = u.readPlan(ctx)
+	if err == nil {
+		err = u.checkSample()
+	}
 	gaps := u.totals.Gaps
 	if u.totals.Add(Totals{Misfits: u.changes.TakeMisfits()}); err == nil {
 		err = u.checkCompaction(ctx, current)
@@ -167,6 +170,22 @@ func (u *upsertJob) readPlan(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// checkSample has a plan made again, once, if its sample has missed a column whose default earlier rows need.
+func (u *upsertJob) checkSample() error {
+	var missed []Range
+	u.changes.MissedDefaults(func(partition int32, offset int64) {
+		if offset < u.plan.Next[u.plan.TopicID][partition] {
+			missed = append(missed, Range{Partition: partition, From: offset, To: offset + 1})
+		}
+	})
+	if len(missed) == 0 || u.Table.unsampled != nil {
+		u.Table.unsampled = nil
+		return nil
+	}
+	u.Table.unsampled = missed
+	return fmt.Errorf("%w: its sample has missed a new column with a default", errStale)
 }
 
 // readRanges passes the records of some ranges to u.divert, and calls done after each range.

@@ -58,6 +58,24 @@ func TestADefaultReachesEarlierRowsThroughKillsAndRollbacks(t *testing.T) {
 	})
 }
 
+func TestADefaultThatTheSampleMissesReachesEarlierRows(t *testing.T) {
+	w := newDebeziumWorld(t, SchemaConnect)
+	tombstones := func(count int) {
+		w.batch(0, record.PlainProducer(), func(b *record.Builder) {
+			for range count {
+				b.Append(0, []byte("none"), nil)
+			}
+		})
+	}
+	w.onFirstCommit(func(commit func() error) error { tombstones(sampleRecords/placesInRange + 1); return commit() })
+	w.addDefault()
+	tombstones(sampleRecords)
+	w.export()
+	w.checkNoted("its sample has missed", true)
+	w.checkOrders("early 1 a 7", "null 2 b 0")
+	w.checkCounted("")
+}
+
 func TestDefaultsCanBeTurnedOff(t *testing.T) {
 	w := newDebeziumWorld(t, SchemaConnect)
 	w.request.Layout.FillDefaults = "false"

@@ -15,6 +15,7 @@ type alteration struct {
 	// initial is an encoded row with the field's value in earlier rows, or nil if that is unknown.
 	initial []byte
 	reused  bool // earlier rows may have the value of a dropped column
+	missed  bool // the value is known, but has no column
 }
 
 // tableAlterations are those of a source table that the table's rows do not have yet.
@@ -82,6 +83,7 @@ func (c *Changes) appendAddition(list []alteration, name string, f *sourceField,
 	case f.Unknown:
 	case f.Declared != nil:
 		added.initial = c.rowWith(name, *f.Declared, f.Initial)
+		added.missed = added.initial == nil
 	case f.Reused:
 		added.initial = c.nulls
 	default:
@@ -106,6 +108,19 @@ func (c *Changes) rowWith(name string, declared columns.Column, value []byte) []
 		return nil
 	}
 	return c.layout.appendRow(nil, rows)
+}
+
+// MissedDefaults visits the first event of each added field whose default no column can hold. Call it after the last
+// Add.
+func (c *Changes) MissedDefaults(visit func(partition int32, offset int64)) {
+	c.settle()
+	for _, p := range c.pending {
+		for _, a := range p.list {
+			if a.missed {
+				visit(a.before.Partition, a.before.Offset)
+			}
+		}
+	}
 }
 
 // pendingFor returns the alterations that a row of the table may need.

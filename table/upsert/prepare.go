@@ -42,13 +42,7 @@ type attempt struct {
 // Prepare writes the files that apply the changes to the table's current snapshot. After a failed commit, call it again
 // with the reloaded table: it returns the same result unless another writer has touched files that may have the keys.
 func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, error) {
-	if !c.settled {
-		c.settled = true
-		c.settleTruncations()
-		c.settleAlterations()
-		c.history.trimTables()
-		c.history.trimMoves()
-	}
+	c.settle()
 	a := &attempt{Changes: c, table: table}
 	if err := a.chooseFiles(ctx); err != nil {
 		return nil, err
@@ -73,6 +67,17 @@ func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, e
 	}
 	c.prepared = new(a.Result)
 	return c.prepared, nil
+}
+
+// settle completes the history, once all records are added.
+func (c *Changes) settle() {
+	if !c.settled {
+		c.settled = true
+		c.settleTruncations()
+		c.settleAlterations()
+		c.history.trimTables()
+		c.history.trimMoves()
+	}
 }
 
 // chooseFiles sets the files that the changes may affect, and the basis.
