@@ -20,7 +20,12 @@ import (
 	"github.com/firnlog/firn/integration/process"
 )
 
-var upsertKeys = flag.Uint64("keys", 50_000_000, "keys of TestLongUpsertsWithin300MB")
+var (
+	debeziumSeed  = flag.Int("debezium-seed", 1, "seed of TestLongDebeziumFollowsRandomChanges")
+	debeziumSteps = flag.Int("debezium-steps", 25, "its steps, each of which alters every source table")
+	recording     = flag.String("record", "", "absolute path of a file for its events and rows")
+	upsertKeys    = flag.Uint64("keys", 50_000_000, "keys of TestLongUpsertsWithin300MB")
+)
 
 // It loads a table, updates half of its keys, and then a thousand.
 func TestLongUpsertsWithin300MB(t *testing.T) {
@@ -87,13 +92,14 @@ func (s *site) startPostgres() (port string, psql func(sql string) string) {
 	return port, func(sql string) string { return s.run(filepath.Join(bin, "psql"), "-XAtq", "-c", sql) }
 }
 
-func (s *site) startDebezium(port string) {
+func (s *site) startDebezium(port string, settings ...string) {
 	s.save("worker.properties", fmt.Sprintf(`bootstrap.servers=%s
 listeners=http://127.0.0.1:0
 key.converter=org.apache.kafka.connect.json.JsonConverter
 value.converter=org.apache.kafka.connect.json.JsonConverter
 value.converter.replace.null.with.default=false
 offset.storage.file.filename=offsets
+offset.flush.interval.ms=200
 plugin.discovery=service_load
 `, s.broker.Address))
 	s.save("connector.properties", fmt.Sprintf(`name=db
@@ -105,7 +111,7 @@ database.user=postgres
 database.dbname=postgres
 topic.prefix=db
 skipped.operations=none
-`, port))
+`, port)+strings.Join(settings, "\n"))
 	path := process.Program(s, "FIRN_KAFKA_LIB", "../../.cache/kafka") + "/*:" + process.Program(s, "FIRN_DEBEZIUM", "../../.cache/debezium") + "/*"
 	s.background(s.command("java", "-Xmx512M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path,
 		"org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties", "connector.properties"), syscall.SIGKILL)
@@ -131,4 +137,16 @@ func TestLongDebeziumGivesTheTableOfPostgreSQL(t *testing.T) {
 	if events := s.sh("firn consume db.public.orders -o :end"); !strings.Contains(events, "__debezium_unavailable_value") {
 		t.Error("no update has left a large value unchanged")
 	}
+}
+
+// Random DDL and DML reach tables through killed runs and compacted topics. The last release starts half of the tables.
+func TestLongDebeziumFollowsRandomChanges(t *testing.T) {
+	s := withFirn(t)
+	release := process.Program(s, "FIRN_LATEST_RELEASE", "../../.cache/release/1f846b96/firn")
+	port, _ := s.startPostgres()
+	s.icebergScript("debezium.py", "create")
+	s.startDebezium(port, "poll.interval.ms=50", "status.update.interval.ms=200", "transforms=shards",
+		"transforms.shards.type=io.debezium.transforms.ByLogicalTableRouter", "transforms.shards.topic.regex=.*orders_.",
+		"transforms.shards.topic.replacement=orders")
+	t.Log(s.icebergScript("debezium.py", "differential", strconv.Itoa(*debeziumSeed), strconv.Itoa(*debeziumSteps), release, *recording))
 }

@@ -10,8 +10,13 @@ import (
 // upserts runs a function of iceberg/upserts.py.
 func (s *site) upserts(args ...string) {
 	s.Helper()
+	s.icebergScript("upserts.py", args...)
+}
+
+func (s *site) icebergScript(name string, args ...string) string {
+	s.Helper()
 	s.env = append(s.env, "PYTHONPYCACHEPREFIX="+filepath.Join(icebergHome(s.T), "compiled"))
-	s.run(filepath.Join(icebergHome(s.T), "bin", "python"), append([]string{must(filepath.Abs("iceberg/upserts.py"))}, args...)...)
+	return s.run(filepath.Join(icebergHome(s.T), "bin", "python"), append([]string{must(filepath.Abs("iceberg/" + name))}, args...)...)
 }
 
 func TestDuckDBAndPyIcebergReadUpserts(t *testing.T) { withFirn(t).upserts("random_history") }
@@ -19,3 +24,8 @@ func TestDuckDBAndPyIcebergReadUpserts(t *testing.T) { withFirn(t).upserts("rand
 func TestDuckDBAndPyIcebergReadConnectTypes(t *testing.T) { withFirn(t).upserts("connect_types") }
 
 func TestUpsertsMissNoTombstoneOfACompactedTopic(t *testing.T) { withFirn(t).upserts("late_run") }
+
+// TestLongDebeziumFollowsRandomChanges writes the recording with -record.
+func TestARecordedDebeziumStreamGivesTheTableOfPostgreSQL(t *testing.T) {
+	withFirn(t).icebergScript("debezium.py", "recorded", must(filepath.Abs("debezium/recorded.json.xz")))
+}
