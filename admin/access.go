@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // Logins check who a caller at HOST:PORT says it is. They bound the work, delay a refusal and audit it.
@@ -32,6 +33,8 @@ type Access struct {
 	// Authorizer judges callers, and so asks each for a login; nil allows everything.
 	Authorizer *acl.Authorizer
 	Audit      *audit.Log
+	// Memory is the node's budget, from which authorized callers reserve; nil is no limit.
+	Memory *memory.Budget
 	// Closed asks for a login without an Authorizer, too, and ClosedMetrics for one at /metrics.
 	Closed, ClosedMetrics bool
 	// ReadOnly refuses changes by callers that are not asked for a login.
@@ -50,7 +53,7 @@ type identity struct {
 // admit calls the handler of a route if the caller has the route's permission.
 func (s *Server) admit(route call.Route) http.HandlerFunc {
 	serve := func(w http.ResponseWriter, r *http.Request, c *call.Caller) {
-		if err := route.Handler(w, r, c); err != nil {
+		if err := route.Handler(w, c.Guard(r, route), c); err != nil {
 			s.fail(w, call.StatusOf(err), err)
 		}
 	}

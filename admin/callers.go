@@ -16,6 +16,7 @@ func (s *Server) caller(r *http.Request, who identity) *call.Caller {
 	}
 	return call.NewCaller(who.Who, call.Rules{
 		NodeID: s.options.NodeID, Authorizer: a.Authorizer, Audit: a.Audit, Kafka: s.options.Kafka, ReadOnly: a.readOnly(),
+		Memory: a.Memory,
 	}, r.Pattern, holds)
 }
 

@@ -17,7 +17,7 @@ import (
 const (
 	// maxConnectionsOfAddress has room for a proxy with forty browsers behind it.
 	maxConnectionsOfAddress = 256
-	// maxRequestMemory bounds the estimated memory of the headers and bodies of all requests in progress.
+	// maxRequestMemory bounds the estimated memory of the headers, bodies and responses of all requests in progress.
 	maxRequestMemory = 128 << 20
 	// maxRequestMemoryOfAddress has room for the largest request, a pin, and leaves a quarter to other addresses.
 	maxRequestMemoryOfAddress = 96 << 20
@@ -114,7 +114,7 @@ func (l *limitedListener) logRejection(address string, reason error) {
 	}
 }
 
-// Read implements net.Conn. It charges headers; call.Read charges a body, since one that nobody decodes costs nothing.
+// Read implements net.Conn. It charges headers; Caller.Guard charges a body, since an unread one costs nothing.
 func (c *limitedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.listener.mu.Lock()
@@ -148,7 +148,7 @@ func (c *limitedConn) setCost(cost int64) error {
 	case c.use == nil:
 		return nil
 	case c.listener.memory+more > maxRequestMemory, c.use.memory+more > maxRequestMemoryOfAddress:
-		return call.Refuse(http.StatusServiceUnavailable, "too many large requests are in progress: retry later")
+		return call.Busy()
 	}
 	c.cost, c.use.memory, c.listener.memory = cost, c.use.memory+more, c.listener.memory+more
 	return nil

@@ -14,7 +14,7 @@ import (
 )
 
 // maxLoginBytes has room for the largest token. Anybody may send a login.
-const maxLoginBytes = 160 << 10
+const maxLoginBytes = call.MaxPublicBodyBytes
 
 // securePrefix makes browsers accept a cookie only if it is Secure and for one host.
 const securePrefix = "__Host-"

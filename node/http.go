@@ -9,7 +9,7 @@ import (
 func httpAccess(b *base.Base) admin.Access {
 	cfg := b.Config.HTTPAccess
 	access := admin.Access{
-		TLS: b.Channels.Store(cfg.Listener), Authorizer: b.Authorizer, Audit: b.Audit,
+		TLS: b.Channels.Store(cfg.Listener), Authorizer: b.Authorizer, Audit: b.Audit, Memory: b.Memory,
 		ClosedMetrics: cfg.MetricsLogin, ReadOnly: !cfg.Write && !b.Config.HTTPOnLoopback(),
 	}
 	if logins := b.Logins.Listener(b.Config.HTTPLogins()); logins != nil {

@@ -27,7 +27,7 @@ func newSchemas(b *base.Base, h *history, p *partitions) *schemas.Service {
 	return schemas.New(schemas.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: b.Meta, Brokers: p.questions, Replicas: p.replicas,
 		Layers: b.Layers, Now: b.Now, ReplicationFactor: b.Config.OffsetsTopic.ReplicationFactor,
-		Checkpointed: h.checkpoints.Await,
+		Checkpointed: h.checkpoints.Await, Memory: b.Memory,
 		SourceEnd: func(ctx context.Context, link *image.Link) (int64, error) {
 			tp := kafka.TopicPartition{Topic: settings.RegistryTopic}
 			end := p.sourceOf(link).Offsets(ctx, []kafka.TopicPartition{tp}, source.Stable)[tp]
@@ -98,7 +98,9 @@ func registryAccess(b *base.Base) admin.Access {
 		return b.Logins.Listener(l.Name) != nil || keys != nil && keys.RequiresClientCertificate()
 	}
 	listeners := append([]config.Listener{{Name: b.Config.HTTPAccess.Listener}}, b.Config.Listeners...)
-	access := admin.Access{TLS: b.Channels.Store(listeners[0].Name), Authorizer: b.Authorizer, Audit: b.Audit}
+	access := admin.Access{
+		TLS: b.Channels.Store(listeners[0].Name), Authorizer: b.Authorizer, Audit: b.Audit, Memory: b.Memory,
+	}
 	i := slices.IndexFunc(listeners, authenticates)
 	if i < 0 {
 		access.Anonymous = true

@@ -23,6 +23,9 @@ const (
 	maxDepth = 32
 )
 
+// MaxPublicBodyBytes bounds the body of a Public route. It has room for the largest token.
+const MaxPublicBodyBytes = 160 << 10
+
 // Meter charges memory to a request until it ends, or rejects it.
 type Meter interface {
 	Charge(bytes int64) error
@@ -47,13 +50,28 @@ func Read(r *http.Request, document any) error {
 	return ReadUpTo(r, document, maxDocumentBytes, maxDocumentElements)
 }
 
+const malformed = "invalid request body (see docs/reference/http-api.md for the JSON format): %w"
+
 // ReadUpTo is Read with other limits.
 func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) error {
-	const malformed = "invalid request body (see docs/reference/http-api.md for the JSON format): %w"
-	body := &meteredBody{request: r, body: http.MaxBytesReader(nil, r.Body, maxBytes)}
-	text, err := io.ReadAll(body)
-	if body.rejected != nil {
-		return body.rejected
+	return ReadWith(r, maxBytes, maxElements, func(text []byte) error {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(document); err != nil {
+			return Refuse(http.StatusBadRequest, malformed, err)
+		}
+		if decoder.More() {
+			return Refuse(http.StatusBadRequest, "the request has data after its JSON document: send only one document")
+		}
+		return nil
+	})
+}
+
+// ReadWith reads a JSON body within limits, and decodes it under a reservation from the node's budget.
+func ReadWith(r *http.Request, maxBytes int64, maxElements int, decode func(text []byte) error) error {
+	text, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBytes))
+	if IsRefusal(err) {
+		return err
 	}
 	if err != nil {
 		return Refuse(http.StatusBadRequest, malformed, err)
@@ -66,31 +84,13 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 	if err := charge(r.Context(), elements*elementCost); err != nil {
 		return err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(document); err != nil {
-		return Refuse(http.StatusBadRequest, malformed, err)
+	caller, _ := r.Context().Value(callerKey{}).(*Caller)
+	release, err := caller.Reserve(r.Context(), int64(len(text)*byteCost+elements*elementCost))
+	if err != nil {
+		return err
 	}
-	if decoder.More() {
-		return Refuse(http.StatusBadRequest, "the request has data after its JSON document: send only one document")
-	}
-	return nil
-}
-
-// meteredBody charges the bytes of a body as they arrive.
-type meteredBody struct {
-	request  *http.Request
-	body     io.Reader
-	rejected error
-}
-
-// Read implements io.Reader.
-func (b *meteredBody) Read(p []byte) (int, error) {
-	n, err := b.body.Read(p)
-	if b.rejected = charge(b.request.Context(), n*byteCost); b.rejected != nil {
-		return 0, b.rejected
-	}
-	return n, err
+	defer release()
+	return decode(text)
 }
 
 // countElements counts the elements of arrays and the members of objects, without the members of objects in arrays:
@@ -127,7 +127,11 @@ func countElements(text []byte) (elements int, tooDeep bool) {
 // the caller has the permission on some resource of the type, or on the cluster for Create. A small body is left to the
 // check of its resource, whose denial names it.
 func (c *Caller) NeedSome(r *http.Request, operation access.Operation, kind access.ResourceType) error {
-	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes || c.rules.Authorizer.AllowsSome(c.Who, operation, kind) {
+	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes {
+		return nil
+	}
+	if c.rules.Authorizer.AllowsSome(c.Who, operation, kind) {
+		c.authorized.Store(true)
 		return nil
 	}
 	if operation == access.Create {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // Kafka has a broker serve a request as if a client had sent it, with that client's rights and quotas.
@@ -25,6 +27,7 @@ type Rules struct {
 	Authorizer *acl.Authorizer // nil allows everything
 	Audit      *audit.Log
 	Kafka      Kafka
+	Memory     *memory.Budget
 	ReadOnly   string // why the listener changes nothing; empty if it does
 }
 
@@ -35,6 +38,8 @@ type Caller struct {
 	rules Rules
 	route string
 	holds func() bool
+	// authorized is set once a permission check has passed.
+	authorized atomic.Bool
 }
 
 // NewCaller makes the caller of a route. holds tells whether its login still does; nil: for the whole call.
@@ -64,6 +69,7 @@ func (c *Caller) SeesGroup(name string) bool { return c.May(access.Describe, acl
 // Need refuses, with a line in the audit log, unless the caller has a right.
 func (c *Caller) Need(operation access.Operation, resource access.Resource) error {
 	if c.rules.Authorizer.Authorize(c.Who, operation, resource, c.route) {
+		c.authorized.Store(true)
 		return nil
 	}
 	return Refuse(http.StatusForbidden, "%s", c.lacks(operation, resource))

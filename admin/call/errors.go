@@ -22,6 +22,9 @@ func Refuse(status int, format string, args ...any) error {
 	return &refusal{status, fmt.Errorf(format, args...)}
 }
 
+// IsRefusal reports whether an error has a status of its own.
+func IsRefusal(err error) bool { return errors.As(err, new(*refusal)) }
+
 // KafkaError is the error in an answer of Kafka's, or nil.
 func KafkaError(code int16, message *string) error {
 	switch {

@@ -18,6 +18,8 @@ type Route struct {
 	Pattern    string // of http.ServeMux, with the method
 	Permission Permission
 	Handler    Handler
+	// StreamsBody is set if the handler does not keep the body, and bounds its own memory.
+	StreamsBody bool
 	// Needs names the permission for docs/reference/http-api.md, if the handler checks it.
 	Needs string
 	// Description is the route's line of Markdown on that page. [Name] links to a document of package view.
@@ -59,6 +61,9 @@ func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Hand
 			return err
 		}
 		text, err := json.Marshal(document)
+		if err == nil {
+			err = KeepResponse(r, len(text))
+		}
 		if err != nil {
 			return err
 		}

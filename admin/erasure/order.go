@@ -59,14 +59,14 @@ func (a *API) Routes() []call.Route {
 		},
 		{
 			Pattern: "POST " + view.PathErase + "/{topic}", Permission: call.AlterCluster,
-			Handler: withFile(orders, call.UntimedJSON(a.order)),
+			Handler: withFile(orders, call.UntimedJSON(a.order)), StreamsBody: true,
 			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
 				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic. With `resume=true`, " +
 				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list.",
 		},
 		{
 			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
-			Handler: withFile(orders, call.UntimedJSON(a.dryRun)),
+			Handler: withFile(orders, call.UntimedJSON(a.dryRun)), StreamsBody: true,
 			Description: "Takes the body and `format` of an erasure, reads the whole topic and returns an " +
 				"[ErasureEstimate]. It also needs Delete on the topic.",
 		},
@@ -167,7 +167,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	if err != nil {
 		return view.Erasure{}, err
 	}
-	shown := show(status)
+	shown := show(status, c.SeesTopic)
 	shown.Salt = salt
 	shown.Notes = slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID, status.ByOffset))
 	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)

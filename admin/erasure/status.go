@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/tiering/erase"
 )
 
-func show(s erase.Status) view.Erasure {
+func show(s erase.Status, sees func(topic string) bool) view.Erasure {
 	shown := view.Erasure{
 		ID: s.ID.Hex(), Topic: s.Topic, State: s.Stage.String(), Principal: s.Principal, OrderedAt: s.OrderedAt,
 		ByOffset: s.ByOffset, Entries: s.Entries, Records: s.Records, Objects: s.Objects, Percent: 100,
@@ -27,7 +27,8 @@ func show(s erase.Status) view.Erasure {
 	if r := s.Receipt; r != nil {
 		shown.Receipt = &view.ErasureReceipt{
 			Object: erase.ReceiptKey(s.Erasure), FinishedAt: s.FinishedAt, InputDigest: r.Digest, Table: r.Table,
-			TableRows: r.TableRows, Brokers: make([]view.ErasureConfirmation, len(r.Brokers)), Unreached: r.Unreached,
+			TableRows: r.TableRows, Brokers: make([]view.ErasureConfirmation, len(r.Brokers)),
+			Unreached: erase.HideTopics(r.Unreached, sees),
 		}
 		for i, confirmed := range r.Brokers {
 			shown.Receipt.Brokers[i] = view.ErasureConfirmation{Broker: confirmed.Broker, At: confirmed.At.UnixMilli()}
@@ -37,7 +38,7 @@ func show(s erase.Status) view.Erasure {
 }
 
 // describe returns some erasures, the newest first. It asks why the tables that they wait for are failing.
-func (a *API) describe(ctx context.Context, wanted func(*image.Erasure) bool) []view.Erasure {
+func (a *API) describe(ctx context.Context, sees func(string) bool, wanted func(*image.Erasure) bool) []view.Erasure {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	img, list := a.Metadata.Image(), []view.Erasure{}
@@ -45,7 +46,7 @@ func (a *API) describe(ctx context.Context, wanted func(*image.Erasure) bool) []
 		if !wanted(e) {
 			continue
 		}
-		shown := show(erase.Describe(img, e))
+		shown := show(erase.Describe(img, e), sees)
 		if topic, found := img.TopicByID(e.TopicID); found && e.AwaitsTable(settings.ExportOf(topic.Configs).Table) {
 			if table, _ := tables.Describe(ctx, a.Brokers, img, topic); table.State == tables.Failing {
 				shown.Waiting, shown.Blocked = append(shown.Waiting, "table "+table.Table+" is failing: "+table.Reason), true
@@ -58,12 +59,13 @@ func (a *API) describe(ctx context.Context, wanted func(*image.Erasure) bool) []
 
 // Running returns the erasures that are not done.
 func (a *API) Running(ctx context.Context) []view.Erasure {
-	return a.describe(ctx, func(e *image.Erasure) bool { return e.Stage != image.ErasureDone })
+	all := func(string) bool { return true }
+	return a.describe(ctx, all, func(e *image.Erasure) bool { return e.Stage != image.ErasureDone })
 }
 
 func (a *API) list(r *http.Request, c *call.Caller) (view.Erasures, error) {
 	visible := func(e *image.Erasure) bool { return c.SeesTopic(e.Topic) }
-	return view.Erasures{Erasures: a.describe(r.Context(), visible)}, nil
+	return view.Erasures{Erasures: a.describe(r.Context(), c.SeesTopic, visible)}, nil
 }
 
 func (a *API) one(r *http.Request, c *call.Caller) (view.Erasure, error) {
@@ -74,7 +76,7 @@ func (a *API) one(r *http.Request, c *call.Caller) (view.Erasure, error) {
 			return view.Erasure{}, err
 		}
 	}
-	if found := a.describe(r.Context(), wanted); len(found) > 0 {
+	if found := a.describe(r.Context(), c.SeesTopic, wanted); len(found) > 0 {
 		return found[0], nil
 	}
 	return view.Erasure{}, call.Refuse(http.StatusNotFound, "no erasure has the id %.64q: `firn erase status` lists the "+

@@ -29,6 +29,7 @@ const (
 // viewer makes text of records.
 type viewer struct {
 	registry *schema.Registry
+	budget   schema.Budget
 	schemas  bool   // whether keys and values may have one
 	format   string // that was asked for; "" chooses one
 	limit    int    // rowBytes, or wholeBytes, with which JSON is laid out

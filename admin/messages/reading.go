@@ -3,6 +3,7 @@ package messages
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -80,7 +81,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 }
 
 func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
-	v := viewer{registry: s.Registry, schemas: !topic.Internal, format: format, limit: limit}
+	v := viewer{registry: s.Registry, budget: c, schemas: !topic.Internal, format: format, limit: limit}
 	if s.OwnRegistry != nil && (s.Registry == nil || s.Image().HasSourceSchemas(topic.Name)) {
 		v.registry, v.mayRead = s.OwnRegistry(c, topic.Name)
 	} else if !c.May(access.Alter, acl.Cluster()) {
@@ -107,7 +108,9 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 		if err == nil {
 			return decoded.JSON
 		}
-		if !noted {
+		if errors.Is(err, schema.ErrBusy) { // the raw bytes could give another result
+			r.search.MatchErr = err
+		} else if !noted {
 			noted = true
 			r.notes = append(r.notes, "Filters were applied to the raw bytes of records that could not be "+
 				"decoded: "+err.Error()+".")

@@ -12,6 +12,7 @@ import (
 
 // decodeFrame is decodePermitted for data that may name two schemas. It sets the frame to the one that it has used.
 func (v viewer) decodeFrame(ctx context.Context, frame *schema.Frame) (schema.Decoded, error) {
+	ctx = schema.WithBudget(ctx, v.budget)
 	decoded, err := v.decodePermitted(ctx, *frame)
 	if other, found := frame.Instead(err); found {
 		*frame = other

@@ -1,9 +1,7 @@
 package registry
 
 import (
-	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
 	"github.com/firnlog/firn/internal/schema/subjectname"
@@ -27,6 +26,7 @@ type rawText string
 type route struct {
 	method string
 	path   []string // a segment in braces matches any text
+	permit permission
 	handle handler
 }
 
@@ -41,42 +41,52 @@ type API struct {
 // New returns the API of a store. metrics may be nil.
 func New(store Store, metrics *Metrics) *API {
 	a := &API{store: store, metrics: metrics}
-	add := func(methods, path string, handle handler) {
-		for method := range strings.FieldsSeq(methods) {
-			a.routes = append(a.routes, route{method, strings.Split(path[1:], "/"), handle})
-		}
-	}
-	add("GET", "/schemas/ids/{id}", getByID)
-	add("GET", "/schemas/ids/{id}/schema", textOf(getByID))
-	add("GET", "/schemas/ids/{id}/subjects", listSubjectsOfID)
-	add("GET", "/schemas/ids/{id}/versions", listVersionsOfID)
-	add("GET", "/schemas/guids/{guid}", getByID)
-	add("GET", "/schemas/guids/{guid}/ids", listIDsOfGUID)
-	add("GET", "/schemas/types", constant([]string{format.JSON, format.Protobuf, format.Avro}))
-	add("GET", "/schemas", listSchemas)
-	add("GET", "/subjects", listSubjects)
-	add("POST", "/subjects/{subject}", aliased(inAnyContext(findVersion)))
-	add("DELETE", "/subjects/{subject}", aliased(deleteSubject))
-	add("GET", "/subjects/{subject}/metadata", aliased(findByMetadata))
-	add("GET", "/subjects/{subject}/versions", aliased(listVersions))
-	add("POST", "/subjects/{subject}/versions", aliased(register))
-	add("GET", "/subjects/{subject}/versions/{version}", aliased(inAnyContext(getVersion)))
-	add("DELETE", "/subjects/{subject}/versions/{version}", aliased(deleteVersion))
-	add("GET", "/subjects/{subject}/versions/{version}/schema", aliased(inAnyContext(textOf(getVersion))))
-	add("GET", "/subjects/{subject}/versions/{version}/referencedby", aliased(listReferrers))
-	add("POST", "/compatibility/subjects/{subject}/versions", aliased(checkCompatibility))
-	add("POST", "/compatibility/subjects/{subject}/versions/{version}", aliased(checkCompatibility))
+	add := a.add
+	add("GET", "/schemas/ids/{id}", onResults, getByID)
+	add("GET", "/schemas/ids/{id}/schema", onResults, textOf(getByID))
+	add("GET", "/schemas/ids/{id}/subjects", onResults, listSubjectsOfID)
+	add("GET", "/schemas/ids/{id}/versions", onResults, listVersionsOfID)
+	add("GET", "/schemas/guids/{guid}", onResults, getByID)
+	add("GET", "/schemas/guids/{guid}/ids", onResults, listIDsOfGUID)
+	add("GET", "/schemas/types", onResults, constant([]string{format.JSON, format.Protobuf, format.Avro}))
+	add("GET", "/schemas", onResults, listSchemas)
+	add("GET", "/subjects", onResults, listSubjects)
+	add("POST", "/subjects/{subject}", onSubject(access.Describe), inAnyContext(findVersion))
+	add("DELETE", "/subjects/{subject}", onSubject(access.Delete), deleteSubject)
+	add("GET", "/subjects/{subject}/metadata", onSubject(access.Describe), findByMetadata)
+	add("GET", "/subjects/{subject}/versions", onSubject(access.Describe), listVersions)
+	add("POST", "/subjects/{subject}/versions", onSubject(access.Write), register)
+	add("GET", "/subjects/{subject}/versions/{version}", onResults, inAnyContext(getVersion))
+	add("DELETE", "/subjects/{subject}/versions/{version}", onSubject(access.Delete), deleteVersion)
+	add("GET", "/subjects/{subject}/versions/{version}/schema", onResults, inAnyContext(textOf(getVersion)))
+	add("GET", "/subjects/{subject}/versions/{version}/referencedby", onSubject(access.Describe), listReferrers)
+	add("POST", "/compatibility/subjects/{subject}/versions", onSubject(access.Describe), checkCompatibility)
+	add("POST", "/compatibility/subjects/{subject}/versions/{version}", onSubject(access.Describe), checkCompatibility)
 	for _, scope := range []string{"", "/{subject}"} {
-		add("GET", "/config"+scope, getConfig)
-		add("PUT", "/config"+scope, setConfig)
-		add("DELETE", "/config"+scope, deleteConfig)
-		add("GET", "/mode"+scope, getMode)
-		add("PUT", "/mode"+scope, setMode)
-		add("DELETE", "/mode"+scope, deleteMode)
+		add("GET", "/config"+scope, onSettings(access.Describe), getConfig)
+		add("PUT", "/config"+scope, onSettings(access.AlterConfigs), setConfig)
+		add("DELETE", "/config"+scope, onSettings(access.AlterConfigs), deleteConfig)
+		add("GET", "/mode"+scope, onSettings(access.Describe), getMode)
+		add("PUT", "/mode"+scope, onSettings(access.AlterConfigs), setMode)
+		add("DELETE", "/mode"+scope, onSettings(access.AlterConfigs), deleteMode)
 	}
-	add("GET", "/contexts", listContexts)
-	add("GET POST", "/", constant(struct{}{}))
+	add("GET", "/contexts", onResults, listContexts)
+	add("GET POST", "/", onResults, constant(struct{}{}))
 	return a
+}
+
+func (a *API) add(methods, path string, permit permission, handle handler) {
+	for method := range strings.FieldsSeq(methods) {
+		a.routes = append(a.routes, route{method, strings.Split(path[1:], "/"), permit, handle})
+	}
+}
+
+// Patterns returns the method and the path of each route.
+func (a *API) Patterns() (patterns []string) {
+	for _, route := range a.routes {
+		patterns = append(patterns, route.method+" /"+strings.Join(route.path, "/"))
+	}
+	return patterns
 }
 
 func constant(document any) handler { return func(*request) (any, error) { return document, nil } }
@@ -87,19 +97,25 @@ func (a *API) WithIdentity(clusterID func() string, version string) *API {
 		clusters := map[string]string{"kafka-cluster": clusterID(), "schema-registry-cluster": "schema-registry"}
 		return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
 	}
-	a.routes = append(a.routes, route{http.MethodGet, []string{"v1", "metadata", "id"}, scope},
-		route{http.MethodGet, []string{"v1", "metadata", "version"}, constant(map[string]string{"version": version})})
+	a.add("GET", "/v1/metadata/id", onResults, scope)
+	a.add("GET", "/v1/metadata/version", onResults, constant(map[string]string{"version": version}))
 	return a
 }
 
 // Serve serves a request of an authenticated caller. A nil caller has all permissions.
 func (a *API) Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	document, err := a.dispatch(&request{
 		Reader: *NewReader(a.store, caller), http: r, ctx: r.Context(), parameters: r.URL.Query(),
 	})
+	if err == nil {
+		err = call.KeepResponse(r, responseMemory(document))
+	}
 	if err != nil {
-		a.Fail(w, http.StatusInternalServerError, err)
+		status := http.StatusInternalServerError
+		if call.IsRefusal(err) {
+			status = call.StatusOf(err)
+		}
+		a.Fail(w, status, err)
 		return
 	}
 	mediaType := contentType
@@ -123,13 +139,7 @@ func (a *API) respond(w http.ResponseWriter, status int, mediaType string, docum
 	a.metrics.count(status)
 	w.Header().Set("Content-Type", mediaType)
 	w.WriteHeader(status)
-	if text, raw := document.(rawText); raw {
-		_, _ = io.WriteString(w, string(text))
-		return
-	}
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(document)
+	_ = encode(w, document)
 }
 
 // dispatch does not use http.ServeMux, which redirects paths with "." or "//" and responds to errors without JSON.
@@ -164,7 +174,7 @@ func (a *API) dispatch(r *request) (any, error) {
 		if err := r.bind(route.path, path); err != nil {
 			return nil, err
 		}
-		return route.handle(r)
+		return route.serve(r)
 	}
 	return nil, registry.Errorf(status, "HTTP %d %s", status, http.StatusText(status))
 }

@@ -8,11 +8,12 @@ import (
 )
 
 func getConfig(r *request) (any, error) {
-	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (registry.Config, error) {
+	return query(r.ctx, &r.Reader, func(state *registry.State) (registry.Config, error) {
 		if r.flag("defaultToGlobal") {
-			return state.EffectiveConfig(r.subject), nil
+			return r.visible(state.EffectiveConfig(r.subject)), nil
 		}
-		return state.Config(r.subject)
+		config, err := state.Config(r.subject)
+		return r.visible(config), err
 	})
 }
 
@@ -35,14 +36,14 @@ func setConfig(r *request) (any, error) {
 	}
 	config := body.Config
 	config.Level = cmp.Or(body.Compatibility, body.Level)
-	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.SetConfig, Config: config})
+	result, err := r.write(registry.Change{Operation: registry.SetConfig, Config: config})
 	body.Compatibility = result.Config.Level
 	return body, err
 }
 
 func deleteConfig(r *request) (any, error) {
-	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.DeleteConfig})
-	return result.Config, err
+	result, err := r.write(registry.Change{Operation: registry.DeleteConfig})
+	return r.visible(result.Config), err
 }
 
 type modeDocument struct {
@@ -50,7 +51,7 @@ type modeDocument struct {
 }
 
 func getMode(r *request) (any, error) {
-	mode, err := describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (string, error) {
+	mode, err := query(r.ctx, &r.Reader, func(state *registry.State) (string, error) {
 		if r.flag("defaultToGlobal") || r.readOnly() || registry.CheckContext(r.subject) != nil {
 			return r.mode(state, r.subject), nil
 		}
@@ -65,11 +66,11 @@ func setMode(r *request) (any, error) {
 		return nil, err
 	}
 	change := registry.Change{Operation: registry.SetMode, Mode: body.Mode, Force: r.flag("force")}
-	result, err := r.write(access.AlterConfigs, change)
+	result, err := r.write(change)
 	return modeDocument{result.Mode}, err
 }
 
 func deleteMode(r *request) (any, error) {
-	result, err := r.write(access.AlterConfigs, registry.Change{Operation: registry.DeleteMode})
+	result, err := r.write(registry.Change{Operation: registry.DeleteMode})
 	return modeDocument{result.Mode}, err
 }

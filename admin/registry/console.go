@@ -101,12 +101,16 @@ func (s *Console) subject(r *http.Request, reader *Reader) (subject view.Subject
 	if err := cmp.Or(noVersion, noOther); err != nil {
 		return subject, err
 	}
-	err = reader.withState(r.Context(), func(state *registry.State) error {
-		if subject.Schema = *textView(state, versions[shown]); compared >= 0 {
-			subject.Compared = textView(state, versions[compared])
-		}
+	err = reader.parsing(r.Context(), versions[shown], func(state *registry.State) error {
+		subject.Schema = *textView(state, versions[shown])
 		return nil
 	})
+	if err == nil && compared >= 0 {
+		err = reader.parsing(r.Context(), versions[compared], func(state *registry.State) error {
+			subject.Compared = textView(state, versions[compared])
+			return nil
+		})
+	}
 	if err != nil {
 		return subject, err
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema/format"
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
@@ -37,6 +36,10 @@ func (r *request) schemaResponse(v *registry.Version) (*schemaDocument, error) {
 	if name == storedFormat || name == "" && v.ServedAsStored() {
 		return document, nil
 	}
+	if text := v.ServedBefore(); text != nil && name == "" {
+		document.Text = *text
+		return document, nil
+	}
 	reformat := func(state *registry.State) error {
 		if !v.ServedAsStored() && !strings.EqualFold(name, "serialized") {
 			document.Text = state.Served(v)
@@ -52,7 +55,7 @@ func (r *request) schemaResponse(v *registry.Version) (*schemaDocument, error) {
 		}
 		return nil
 	}
-	return document, r.withState(r.ctx, reformat)
+	return document, r.parsing(r.ctx, v, reformat)
 }
 
 func (r *request) versionResponse(v *registry.Version) (*schemaDocument, error) {
@@ -72,12 +75,9 @@ func textOf(handle handler) handler {
 	}
 }
 
-// registration checks a permission on the subject, and reads a schema from the body. The caller must be able to read
-// its references, since a reference makes a version readable.
-func (r *request) registration(permission access.Operation) (change registry.Change, err error) {
-	if err := r.need(permission, r.subject); err != nil {
-		return change, err
-	}
+// registration reads a schema from the body. The caller must be able to read its references, since a reference makes a
+// version readable.
+func (r *request) registration() (change registry.Change, err error) {
 	var body schemaDocument
 	if err := r.decode(&body); err != nil {
 		return change, err

@@ -68,6 +68,26 @@ func (r *Reader) need(operation access.Operation, subject string) error {
 	return nil
 }
 
+// needSubject is need for the schemas of a subject. One without a name has no topic, and is left to administrators.
+func (r *Reader) needSubject(operation access.Operation, subject string) error {
+	if _, name := subjectname.Split(subject); name == "" {
+		operation = access.Alter
+	}
+	return r.need(operation, subject)
+}
+
+// parsing calls a function that parses a version, under a reservation from the node's budget.
+func (r *Reader) parsing(ctx context.Context, v *registry.Version, use func(*registry.State) error) error {
+	return r.withState(ctx, func(state *registry.State) error {
+		release, err := r.caller.Reserve(ctx, state.VersionMemory(v))
+		if err != nil {
+			return err
+		}
+		defer release()
+		return use(state)
+	})
+}
+
 func (r *Reader) hides(subject string) bool {
 	return r.caller != nil && !r.caller.May(access.Describe, r.topicOf(subject))
 }
@@ -118,32 +138,29 @@ func (r *Reader) Version(ctx context.Context, subject string, number int32, dele
 func (r *Reader) version(state *registry.State, subject string, number int32, deleted bool) (*registry.Version, error) {
 	v, err := state.Version(subject, number, deleted)
 	if err != nil || number == registry.Latest || r.readable(state, v) == nil {
-		if denied := r.need(access.Describe, subject); denied != nil {
+		if denied := r.needSubject(access.Describe, subject); denied != nil {
 			return nil, denied
 		}
 	}
 	return v, err
 }
 
-// describe is query for a caller that needs Describe on a subject.
-func describe[T any](ctx context.Context, r *Reader, subject string, of func(*registry.State) (T, error)) (T, error) {
-	if err := r.need(access.Describe, subject); err != nil {
-		var none T
-		return none, err
-	}
-	return query(ctx, r, of)
-}
-
 // Versions returns the versions of a subject, oldest first.
 func (r *Reader) Versions(ctx context.Context, subject string, deleted bool) ([]*registry.Version, error) {
-	return describe(ctx, r, subject, func(state *registry.State) ([]*registry.Version, error) {
+	if err := r.needSubject(access.Describe, subject); err != nil {
+		return nil, err
+	}
+	return query(ctx, r, func(state *registry.State) ([]*registry.Version, error) {
 		return state.Versions(subject, deleted)
 	})
 }
 
 // Settings returns the compatibility level and the mode that apply to a subject, or to the registry for "".
 func (r *Reader) Settings(ctx context.Context, subject string) (level, mode string, err error) {
-	level, err = describe(ctx, r, subject, func(state *registry.State) (string, error) {
+	if err := r.need(access.Describe, subject); err != nil {
+		return "", "", err
+	}
+	level, err = query(ctx, r, func(state *registry.State) (string, error) {
 		mode = r.mode(state, subject)
 		return state.EffectiveConfig(subject).Level, nil
 	})

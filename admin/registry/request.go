@@ -7,20 +7,22 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
 // maxBodyBytes has room for a schema of 1 MiB as a JSON string, and fits into an RPC.
 const maxBodyBytes = 3 << 20
+
+// maxBodyElements has room for the largest metadata.
+const maxBodyElements = 50_000
 
 // request is a request with the values in its path.
 type request struct {
@@ -88,11 +90,15 @@ func page[T any](r *request, list []T) []T {
 
 // decode reads the body. It accepts unknown fields, which newer clients send.
 func (r *request) decode(into any) error {
-	body, err := io.ReadAll(r.http.Body)
-	switch {
-	case errors.As(err, new(*http.MaxBytesError)):
+	err := call.ReadWith(r.http, maxBodyBytes, maxBodyElements, func(body []byte) error { return unmarshal(body, into) })
+	if errors.As(err, new(*http.MaxBytesError)) {
 		return registry.Errorf(http.StatusRequestEntityTooLarge, "The request is larger than %d MiB.", maxBodyBytes>>20)
-	case err != nil:
+	}
+	return err
+}
+
+func unmarshal(body []byte, into any) (err error) {
+	switch {
 	case len(body) == 0:
 		return registry.Errorf(http.StatusUnprocessableEntity, "The request needs a JSON object as its body.")
 	case !utf8.Valid(body):
@@ -111,12 +117,9 @@ func (r *request) decode(into any) error {
 	return nil
 }
 
-// write authorizes, commits and audits a change of the request's subject.
-func (r *request) write(permission access.Operation, change registry.Change) (registry.Result, error) {
-	if err := r.need(permission, r.subject); err != nil {
-		return registry.Result{}, err
-	}
-	change.Subject = r.subject
+// write commits and audits a change of the request's subject.
+func (r *request) write(change registry.Change) (registry.Result, error) {
+	change.Subject, change.User = r.subject, r.caller.User()
 	result, err := r.store.Write(r.ctx, change)
 	if err == nil && result.Changed && r.caller != nil {
 		r.caller.Audit("schema registry changed", "operation", string(change.Operation), "subject", r.subject,
@@ -125,19 +128,14 @@ func (r *request) write(permission access.Operation, change registry.Change) (re
 	return result, err
 }
 
-// aliased replaces the subject by its alias, if it has one. The permissions are those of the target.
-func aliased(handle handler) handler {
-	return func(r *request) (any, error) {
-		alias, err := query(r.ctx, &r.Reader, func(state *registry.State) (*string, error) {
-			return state.EffectiveConfig(r.subject).Alias, nil
-		})
-		if err == nil && alias != nil && *alias != "" {
-			in, _ := subjectname.Split(r.subject)
-			r.subject, err = registry.ParseSubject(subjectname.Qualify(in, *alias))
-		}
+// compare is query for a function that parses a schema and the versions of the request's subject.
+func compare[T any](r *request, schema registry.Schema, of func(*registry.State) (T, error)) (T, error) {
+	return query(r.ctx, &r.Reader, func(state *registry.State) (none T, _ error) {
+		release, err := r.caller.Reserve(r.ctx, state.Memory(r.subject, schema))
 		if err != nil {
-			return nil, err
+			return none, err
 		}
-		return handle(r)
-	}
+		defer release()
+		return of(state)
+	})
 }

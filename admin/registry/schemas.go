@@ -107,7 +107,10 @@ func listSchemas(r *request) (any, error) {
 	}
 	documents := []*schemaDocument{}
 	for _, v := range page(r, all) {
-		document, _ := r.versionResponse(v)
+		document, err := r.versionResponse(v)
+		if err != nil {
+			return nil, err
+		}
 		documents = append(documents, document)
 	}
 	return documents, err

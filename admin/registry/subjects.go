@@ -50,7 +50,7 @@ func getVersion(r *request) (any, error) {
 }
 
 func listReferrers(r *request) (any, error) {
-	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (ids []int32, _ error) {
+	return query(r.ctx, &r.Reader, func(state *registry.State) (ids []int32, _ error) {
 		v, err := state.Version(r.subject, r.number, r.number != registry.Latest)
 		if err != nil {
 			return nil, err
@@ -66,17 +66,22 @@ func listReferrers(r *request) (any, error) {
 }
 
 func findVersion(r *request) (any, error) {
-	wanted, err := r.registration(access.Describe)
+	wanted, err := r.registration()
 	if err != nil {
 		return nil, err
 	}
-	return query(r.ctx, &r.Reader, func(state *registry.State) (*schemaDocument, error) {
-		v, err := state.Find(r.subject, wanted.Schema, wanted.Normalize, r.flag("deleted"))
-		if err != nil {
-			return nil, err
-		}
-		return r.versionResponse(v)
+	return r.search(wanted.Schema, func(state *registry.State) (*registry.Version, error) {
+		return state.Find(r.subject, wanted.Schema, wanted.Normalize, r.flag("deleted"))
 	})
+}
+
+// search responds with the version that a function finds.
+func (r *request) search(schema registry.Schema, find func(*registry.State) (*registry.Version, error)) (any, error) {
+	v, err := compare(r, schema, find)
+	if err != nil {
+		return nil, err
+	}
+	return r.versionResponse(v)
 }
 
 // findByMetadata returns the latest version that has all the given properties.
@@ -85,7 +90,7 @@ func findByMetadata(r *request) (any, error) {
 	if len(keys) != len(values) {
 		return nil, registry.Errorf(http.StatusBadRequest, "Each parameter key needs a parameter value.")
 	}
-	return describe(r.ctx, &r.Reader, r.subject, func(state *registry.State) (*schemaDocument, error) {
+	return r.search(registry.Schema{}, func(state *registry.State) (*registry.Version, error) {
 		versions, err := state.Versions(r.subject, r.flag("deleted"))
 		if err != nil {
 			return nil, err
@@ -93,7 +98,7 @@ func findByMetadata(r *request) (any, error) {
 		for _, v := range slices.Backward(versions) {
 			properties := v.Properties()
 			if slices.EqualFunc(keys, values, func(key, value string) bool { return properties[key] == value }) {
-				return r.versionResponse(v)
+				return v, nil
 			}
 		}
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema not found")
@@ -101,7 +106,7 @@ func findByMetadata(r *request) (any, error) {
 }
 
 func register(r *request) (any, error) {
-	change, err := r.registration(access.Write)
+	change, err := r.registration()
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +115,7 @@ func register(r *request) (any, error) {
 			return nil, err
 		}
 	}
-	result, err := r.write(access.Write, change)
+	result, err := r.write(change)
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +125,11 @@ func register(r *request) (any, error) {
 }
 
 func checkCompatibility(r *request) (any, error) {
-	change, err := r.registration(access.Describe)
+	change, err := r.registration()
 	if err != nil {
 		return nil, err
 	}
-	reasons, err := query(r.ctx, &r.Reader, func(state *registry.State) ([]string, error) {
+	reasons, err := compare(r, change.Schema, func(state *registry.State) ([]string, error) {
 		return state.Check(r.subject, r.number, change.Schema, change.Normalize)
 	})
 	document := map[string]any{"is_compatible": len(reasons) == 0}
@@ -135,7 +140,7 @@ func checkCompatibility(r *request) (any, error) {
 }
 
 func deleteVersion(r *request) (any, error) {
-	result, err := r.write(access.Delete, registry.Change{
+	result, err := r.write(registry.Change{
 		Operation: registry.DeleteVersion, Version: r.number, Permanent: r.flag("permanent"),
 	})
 	if err != nil {
@@ -146,6 +151,6 @@ func deleteVersion(r *request) (any, error) {
 
 func deleteSubject(r *request) (any, error) {
 	change := registry.Change{Operation: registry.DeleteSubject, Permanent: r.flag("permanent")}
-	result, err := r.write(access.Delete, change)
+	result, err := r.write(change)
 	return result.Versions, err
 }

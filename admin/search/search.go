@@ -60,6 +60,8 @@ type Search struct {
 	Log Log
 	// Match selects records; nil takes all. The record is valid during the call only.
 	Match func(*kgo.Record) bool
+	// MatchErr ends the search at the current record if Match sets it, because it could not decide.
+	MatchErr error
 	// Markers makes the ends of transactions count as records.
 	Markers bool
 	// Whole makes it an error that a partition does not answer at the beginning.

@@ -88,7 +88,11 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 			w.unyielded = 0
 			s.Heavy.Yield()
 		}
-		if !visit(current, shown && (s.Match == nil || s.Match(current))) {
+		matches := shown && (s.Match == nil || s.Match(current))
+		if s.MatchErr != nil {
+			return current.Offset, false, s.MatchErr
+		}
+		if !visit(current, matches) {
 			return current.Offset, true, nil
 		}
 		next = current.Offset + 1

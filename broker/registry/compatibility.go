@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
-// maxCheckCost bounds the check against all versions of a subject to seconds. Other writes wait for it.
+// maxCheckCost bounds the check against all versions of a subject to seconds. Its other writes wait for it.
 const maxCheckCost = 32 << 20
 
 // Check returns the reasons why a schema is incompatible with a version of a subject. For number 0 it checks the

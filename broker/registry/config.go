@@ -125,6 +125,8 @@ func (s *State) setConfig(c Change) (Decision, error) {
 	case !isObject(config.DefaultMetadata) || !isObject(config.OverrideMetadata) || !isObject(config.DefaultRuleSet) ||
 		!isObject(config.OverrideRuleSet):
 		return Decision{}, Errorf(InvalidLevel, "Metadata and rule sets must be JSON objects.")
+	case len(marshal(config)) > maxInheritedBytes:
+		return Decision{}, Errorf(InvalidLevel, "A configuration can have at most %d KiB.", maxInheritedBytes>>10)
 	}
 	if err := s.checkWritable(c.Subject); err != nil {
 		return Decision{}, err

@@ -25,6 +25,7 @@ type Change struct {
 	Normalize, Permanent, Force bool
 	Config                      Config
 	Mode                        string
+	User                        string // whose share of the memory budget pays for it
 }
 
 // Repeatable reports whether the change may be sent again after an unknown outcome. A repeated deletion would fail,
@@ -58,7 +59,9 @@ func (s *State) Decide(c Change, lastID int64) (Decision, error) {
 	}
 	switch c.Operation {
 	case Register:
-		return s.register(c, lastID)
+		draft := s.Draft(c)
+		defer draft.Close()
+		return draft.Decide(s, lastID)
 	case DeleteVersion:
 		return s.deleteVersion(c)
 	case DeleteSubject:

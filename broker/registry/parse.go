@@ -85,6 +85,9 @@ func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*ca
 	case len(schema.References) > format.MaxReferences:
 		return nil, Errorf(InvalidSchema, "Invalid schema: it has more than %d references", format.MaxReferences)
 	}
+	if _, err := s.admit(subject, schema, lax); err != nil {
+		return nil, err
+	}
 	c := &candidate{Schema: Schema{
 		Type: cmp.Or(schema.Type, format.Avro), Text: schema.Text, Metadata: merge(schema.Metadata),
 		RuleSet: merge(schema.RuleSet),

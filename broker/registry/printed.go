@@ -47,6 +47,9 @@ func (s *Schema) ServedAsStored() bool {
 	return s.Type != format.Protobuf || protoschema.IsPortable(s.Text)
 }
 
+// ServedBefore returns the result of an earlier call of Served that had to parse the version, or nil.
+func (v *Version) ServedBefore() *string { return v.served.Load() }
+
 // Served returns the text of a version for clients. It is the stored one, unless protoc would reject that.
 func (s *State) Served(v *Version) string {
 	if text := v.served.Load(); text != nil {

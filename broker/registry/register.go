@@ -47,27 +47,42 @@ func (c *candidate) inherit(config Config, versions []*Version) {
 	if len(versions) > 0 && c.RuleSet == nil {
 		c.RuleSet = versions[len(versions)-1].RuleSet
 	}
+	if config.ruleBytes() == 0 { // both are merged already
+		return
+	}
 	c.Metadata = merge(config.DefaultMetadata, c.Metadata, config.OverrideMetadata)
 	c.RuleSet = merge(config.DefaultRuleSet, c.RuleSet, config.OverrideRuleSet)
 }
 
-func (s *State) register(change Change, lastID int64) (Decision, error) {
+// examine returns the candidate that a registration may add, or the version that satisfies it already.
+func (s *State) examine(change Change) (*candidate, *Version, error) {
 	live, _ := s.Versions(change.Subject, false)
-	if own := &change.Schema; own.Text == "" && len(live) > 0 && merge(own.Metadata, own.RuleSet) != nil {
+	own, imports := &change.Schema, change.ID > 0
+	if own.Text == "" && len(live) > 0 && own.ruleBytes() <= maxRuleBytes && merge(own.Metadata, own.RuleSet) != nil {
 		latest := live[len(live)-1] // only metadata or rules change
 		own.Type, own.Text, own.References = latest.Type, latest.Text, latest.References
 	}
-	imports := change.ID > 0
-	c, err := s.prepare(change.Subject, change.Schema, change.Normalize, imports)
+	c, err := s.prepare(change.Subject, *own, change.Normalize, imports)
 	if err != nil {
-		return Decision{}, err
+		return nil, nil, err
 	}
 	if v := s.existing(change, c, live); v != nil {
-		return Decision{Result: v.result()}, nil
+		return nil, v, nil
+	}
+	if err := c.checkInherited(own); err != nil {
+		return nil, nil, err
 	}
 	if err := s.checkRegistration(change.Subject, imports, c, live); err != nil {
-		return Decision{}, err
+		return nil, nil, err
 	}
+	all, _ := s.Versions(change.Subject, true)
+	_, _ = s.identify(change, c, all, 0) // caches the hashes that register compares, so that it parses nothing
+	c.parsed = nil                       // its reservation ends
+	return c, nil, nil
+}
+
+// register assigns an id and a number to an examined candidate.
+func (s *State) register(change Change, c *candidate, lastID int64) (Decision, error) {
 	all, _ := s.Versions(change.Subject, true)
 	v, err := s.identify(change, c, all, lastID)
 	if err != nil {

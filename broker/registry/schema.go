@@ -43,9 +43,10 @@ type Version struct {
 	Number, ID int32
 	Deleted    bool
 
-	guid    string
-	printed atomic.Pointer[printed] // set when the text is first compared
-	served  atomic.Pointer[string]  // set when it is first served, unless ServedAsStored
+	guid      string
+	printed   atomic.Pointer[printed]   // set when the text is first compared
+	served    atomic.Pointer[string]    // set when it is first served, unless ServedAsStored
+	footprint atomic.Pointer[footprint] // set when it is first measured
 }
 
 // GUID returns the id of the schema that is the same in every registry.

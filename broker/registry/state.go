@@ -26,6 +26,7 @@ type State struct {
 	modes     map[string]string
 	spellings map[key][]string // keys in the log that differ from key.bytes
 	contexts  map[string]int   // the number of versions in each but the default
+	drafts    map[*Draft]bool  // the open ones
 	sequence  sequence
 	stats     Stats
 }
@@ -56,7 +57,7 @@ func NewState() *State {
 	return &State{
 		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
-		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{},
+		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{}, drafts: map[*Draft]bool{},
 	}
 }
 
@@ -68,6 +69,7 @@ func (s *State) ApplyAt(offset int64, record Record) {
 	k, seq, err := decodeKey(record.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.invalidateDrafts(k)
 	switch {
 	case err == nil && len(record.Value) == 0: // Karapace writes empty values as tombstones
 		s.applyTombstone(k)

@@ -21,6 +21,18 @@ var errOtherWriter = errors.New("another client is writing to " + settings.Regis
 
 // serveChange decides a change and appends its records, all within one leader epoch.
 func (s *Service) serveChange(ctx context.Context, change registry.Change) (changeResponse, error) {
+	leave, err := s.enterSubject(ctx, change.Subject)
+	if err != nil {
+		return changeResponse{Retry: "earlier changes of the subject are still in progress"}, nil
+	}
+	defer leave()
+	draft, err := s.draft(ctx, change)
+	if rejected, ok := errors.AsType[*registry.Error](err); ok {
+		return changeResponse{Rejected: rejected}, nil
+	} else if err != nil {
+		return changeResponse{Retry: err.Error()}, nil
+	}
+	defer draft.Close()
 	if err := s.writing.Enter(ctx); err != nil {
 		return changeResponse{Retry: "earlier changes are still in progress"}, nil
 	}
@@ -30,7 +42,7 @@ func (s *Service) serveChange(ctx context.Context, change registry.Change) (chan
 		return changeResponse{Retry: err.Error()}, nil
 	}
 	journal := partition.Journal()
-	decision, end, err := s.decide(ctx, journal, change)
+	decision, end, err := s.decide(ctx, journal, draft)
 	if rejected, ok := errors.AsType[*registry.Error](err); ok {
 		// No commit proves that this broker still leads.
 		if err = errors.Join(s.confirm(ctx), s.awaitCommit(ctx, journal, end)); err == nil {
@@ -45,7 +57,7 @@ func (s *Service) serveChange(ctx context.Context, change registry.Change) (chan
 }
 
 // decide applies the whole log, decides a change, and records in the metadata what must precede its records.
-func (s *Service) decide(ctx context.Context, journal replica.Journal, change registry.Change) (
+func (s *Service) decide(ctx context.Context, journal replica.Journal, draft *registry.Draft) (
 	decision registry.Decision, end int64, err error,
 ) {
 	end = journal.AwaitTarget()
@@ -68,7 +80,7 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, change re
 		return decision, end, errOtherWriter
 	}
 	lastID := lastAssignedID(topic, int64(at.state.Stats().HighestID))
-	decision, err = at.state.Decide(change, lastID)
+	decision, err = draft.Decide(at.state, lastID)
 	if err != nil || len(decision.Records) == 0 {
 		return decision, end, err
 	}

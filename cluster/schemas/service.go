@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
@@ -44,6 +45,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Layers   func(*image.Image) settings.BrokerLayers
 	Now      func() time.Time
+	Memory   *memory.Budget
 	// ReplicationFactor is the node's offsets.topic.replication.factor, which _schemas also gets.
 	ReplicationFactor int16
 	// Checkpointed returns once the bucket has a topic's current settings.
@@ -54,12 +56,13 @@ type Options struct {
 
 // Service is the schema registry of one node. Its methods return errors of type *registry.Error.
 type Service struct {
-	options Options
-	source  kafka.UUID  // the attached cluster whose topic it follows, or zero
-	writing *limit.Gate // admits one change at a time, and is entered before reading
-	loaded  atomic.Pointer[position]
-	failure atomic.Pointer[error] // of the latest poll
-	rounds  atomic.Uint64         // attempts to catch up that have started
+	options  Options
+	source   kafka.UUID  // the attached cluster whose topic it follows, or zero
+	changing sync.Map    // a channel for each subject with a change in progress; entered before writing
+	writing  *limit.Gate // admits one change at a time, and is entered before reading
+	loaded   atomic.Pointer[position]
+	failure  atomic.Pointer[error] // of the latest poll
+	rounds   atomic.Uint64         // attempts to catch up that have started
 
 	reading   *limit.Gate // guards the fields below
 	position  position

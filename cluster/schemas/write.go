@@ -32,8 +32,9 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 		}
 		if change.Operation == registry.Register {
 			var done bool
-			if result, done = at.state.Registered(change); done {
-				return nil
+			err := s.withMemory(ctx, at.state, change, func() { result, done = at.state.Registered(change) })
+			if err != nil || done {
+				return err
 			}
 		}
 		// A leader of an earlier release would not check the context.
@@ -100,7 +101,10 @@ func (s *Service) ensureTopic(ctx context.Context, change registry.Change) error
 	if s.Exists() {
 		return nil
 	}
-	if _, err := registry.NewState().Decide(change, 0); err != nil {
+	var rejected error
+	empty := registry.NewState()
+	err := s.withMemory(ctx, empty, change, func() { _, rejected = empty.Decide(change, 0) })
+	if err := cmp.Or(err, rejected); err != nil {
 		return err
 	}
 	return s.createTopic(ctx)

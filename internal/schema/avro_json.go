@@ -121,8 +121,8 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 
 // toJSON converts a value. Unlike Avro's own JSON encoding it omits most union tags, and shows a decimal, a UUID and
 // a duration as such. It builds no tree of the value, so the limit of the JSON also bounds memory and time.
-func (t *avroTypes) toJSON(data []byte) (Decoded, error) {
-	c := avroConversion{avroTypes: t, rest: data, limit: jsonLimit(data)}
+func (t *avroTypes) toJSON(data []byte, limit int64) (Decoded, error) {
+	c := avroConversion{avroTypes: t, rest: data, limit: limit}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}

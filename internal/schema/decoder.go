@@ -12,27 +12,43 @@ import (
 var errTooLarge = errors.New("it is too large as JSON")
 
 // jsonLimit bounds the JSON of a value, whose size names, defaults, decimal places and empty types multiply.
-func jsonLimit(data []byte) int64 {
+func (f Frame) jsonLimit() int64 {
 	const base, perByte, most = 1 << 20, 1 << 10, 16 * MaxBytes
-	return min(base+perByte*int64(len(data)), most)
+	limit := min(base+perByte*int64(len(f.Payload)), most)
+	if f.memory > 0 {
+		return min(limit, f.memory/memoryPerJSONByte)
+	}
+	return limit
 }
 
 // decoder converts the data of one schema.
 type decoder func(Frame) (Decoded, error)
 
-func (r *Registry) lookUp(ctx context.Context, id ID) (decoder, error) {
-	found, err := r.source.Schema(ctx, id)
+func (r *Registry) lookUp(ctx context.Context, id ID) (known knownSchema, _ error) {
+	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, err := r.source.Schema(lookup, id)
 	if err != nil {
-		return nil, explain(err)
+		return known, explain(err)
 	}
 	if found.Type == format.JSON {
-		return decodeJSON, nil
+		return knownSchema{decode: decodeJSON}, nil
 	}
-	parsed, err := Load(ctx, r.source, found)
+	references, err := referencesOf(lookup, r.source, found)
 	if err != nil {
-		return nil, err
+		return known, err
 	}
-	return binaryDecoder(parsed, r.reversible), nil
+	known.size = format.Memory(found.Type, found.Text, references)
+	if err := r.makeRoom(ctx, id, known.size); err != nil {
+		return known, err
+	}
+	return within(ctx, known.size, func() (knownSchema, error) {
+		parsed, err := parseStored(found, references)
+		if err == nil {
+			known.decode = binaryDecoder(parsed, r.reversible)
+		}
+		return known, err
+	})
 }
 
 func binaryDecoder(parsed *format.Schema, reversible bool) decoder {
@@ -48,7 +64,7 @@ func binaryDecoder(parsed *format.Schema, reversible bool) decoder {
 		if types.root.Type == "bytes" { // which serializers write without a length
 			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}
-		return types.toJSON(data)
+		return types.toJSON(data, frame.jsonLimit())
 	}
 }
 

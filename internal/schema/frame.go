@@ -65,6 +65,7 @@ type Frame struct {
 
 	inHeader bool
 	indexes  []byte // the rest of the header
+	memory   int64  // reserved for decoding it; 0 without a Budget
 }
 
 // Unframe finds the schema id of a key or value: in the value of the record's Header, which may be nil, or else in a

@@ -11,10 +11,18 @@ import (
 
 // Load parses a schema with all that it references, as leniently as its registry may have.
 func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, error) {
-	references, err := appendReferences(ctx, nil, source, stored, map[Reference]bool{})
+	references, err := referencesOf(ctx, source, stored)
 	if err != nil {
 		return nil, err
 	}
+	return parseStored(stored, references)
+}
+
+func referencesOf(ctx context.Context, source Source, stored Stored) ([]format.Reference, error) {
+	return appendReferences(ctx, nil, source, stored, map[Reference]bool{})
+}
+
+func parseStored(stored Stored, references []format.Reference) (*format.Schema, error) {
 	parsed, err := format.ParseStored(stored.Type, stored.Text, references)
 	if err != nil {
 		return nil, fmt.Errorf("parse the schema: %w", err)

@@ -32,13 +32,17 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 		if err != nil {
 			return Decoded{}, err
 		}
+		meter, metered := protobufMeter{frame.memory, types}, frame.memory > 0
+		if metered && !meter.fits(named, data, 0) {
+			return Decoded{}, errTooLarge
+		}
 		message := dynamicpb.NewMessage(named)
 		if err := read.Unmarshal(data, message); err != nil {
 			return Decoded{}, err
 		}
-		left := jsonLimit(data)
+		left := frame.jsonLimit()
 		err = protorange.Options{Resolver: types}.Range(message, func(at protopath.Values) error {
-			if left -= namesIn(at); left < 0 {
+			if left -= namesIn(at); left < 0 || metered && !meter.fitsContent(at.Index(-1).Value) {
 				return errTooLarge
 			}
 			return check(at)

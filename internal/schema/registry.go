@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,10 @@ const (
 	MaxBytes = 4 << 20
 	// maxSchemas is more than the topics have that people look at in a day.
 	maxSchemas = 1000
+	// maxCacheBytes bounds the parsed schemas that a node keeps. It has room for two with 5,000 fields.
+	maxCacheBytes = 64 << 20
+	// maxSubjectBytes bounds the names of their subjects.
+	maxSubjectBytes = 4 << 20
 	// lookupTimeout is how long a search stands still for a registry that does not answer.
 	lookupTimeout = 5 * time.Second
 	// rest is how long a response is remembered. A schema can be deleted, and its id imported for another.
@@ -45,18 +50,21 @@ type Registry struct {
 	source     Source
 	reversible bool
 	turn       chan struct{} // holds one during a look-up, so that many readers cause one
+	charged    int64         // the most that the cache has held; turn guards it
 
-	mu       sync.Mutex // guards the fields below; a leaf
-	known    map[ID]knownSchema
-	missed   map[ID]error // since restEnds - rest
-	away     error        // likewise: why no id is asked for
-	restEnds time.Time
-	subjects map[ID]knownSubjects
+	mu           sync.Mutex // guards the fields below; a leaf
+	known        map[ID]knownSchema
+	missed       map[ID]error // since restEnds - rest
+	away         error        // likewise: why no id is asked for
+	restEnds     time.Time
+	subjects     map[ID]knownSubjects
+	subjectBytes int
 }
 
 // knownSchema is used after it expires only while the registry is unavailable.
 type knownSchema struct {
 	decode  decoder
+	size    int64 // estimated memory
 	expires time.Time
 }
 
@@ -83,7 +91,10 @@ func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %s: %w", id, err)
 	}
-	decoded, err := found(frame)
+	decoded, err := found.charged(ctx, frame)
+	if errors.Is(err, ErrBusy) {
+		return Decoded{}, err
+	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("it does not match schema %s: %w", id, err)
 	}
@@ -103,16 +114,43 @@ func (r *Registry) decoder(ctx context.Context, id ID) (decoder, error) {
 	if found, err := r.recall(id); found != nil || err != nil {
 		return found, err
 	}
-	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	found, err := r.lookUp(lookup, id)
-	if ctx.Err() != nil {
-		return nil, ctx.Err() // which says nothing about the registry
+	found, err := r.lookUp(ctx, id)
+	if ctx.Err() != nil || errors.Is(err, ErrBusy) {
+		return nil, cmp.Or(ctx.Err(), err) // which says nothing about the registry
 	}
-	if found = r.remember(id, found, err); found != nil {
-		return found, nil
+	if decode := r.remember(id, found, err); decode != nil {
+		return decode, nil
 	}
 	return nil, err
+}
+
+// makeRoom evicts random schemas until another one fits into the cache of a node, and charges the cache's growth. A
+// larger schema than the cache leaves room for small ones, such as that of its keys.
+func (r *Registry) makeRoom(ctx context.Context, id ID, size int64) error {
+	const largest = maxCacheBytes - 1<<20
+	budget := budgetOf(ctx)
+	if budget == nil {
+		return nil
+	}
+	r.mu.Lock()
+	total := min(size, largest)
+	for other, known := range r.known {
+		switch with := total + min(known.size, largest); {
+		case other == id:
+		case with > maxCacheBytes:
+			delete(r.known, other)
+		default:
+			total = with
+		}
+	}
+	r.mu.Unlock()
+	if total > r.charged {
+		if err := budget.Keep(ctx, total-r.charged); err != nil {
+			return fmt.Errorf("%w: %w", ErrBusy, err)
+		}
+		r.charged = total
+	}
+	return nil
 }
 
 // recall gives neither a decoder nor an error if the registry has to be asked.
@@ -135,15 +173,15 @@ func (r *Registry) recall(id ID) (decoder, error) {
 }
 
 // remember stores the result of a look-up, and returns the decoder to use, or nil.
-func (r *Registry) remember(id ID, found decoder, err error) decoder {
+func (r *Registry) remember(id ID, found knownSchema, err error) decoder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
 		if len(r.known) == maxSchemas {
 			clear(r.known)
 		}
-		r.known[id] = knownSchema{found, time.Now().Add(rest)}
-		return found
+		r.known[id] = knownSchema{found.decode, found.size, time.Now().Add(rest)}
+		return found.decode
 	}
 	if !errors.Is(err, ErrUnavailable) {
 		delete(r.known, id)

@@ -13,11 +13,19 @@ type knownSubjects struct {
 	expires time.Time
 }
 
+func (k knownSubjects) size() (bytes int) {
+	const stringHeader = 16
+	for _, name := range k.names {
+		bytes += stringHeader + len(name)
+	}
+	return bytes
+}
+
 // Subjects returns the subjects under which a schema is registered, and none for a schema that cannot be used. Its
 // errors reveal nothing about the schema.
 func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 	if _, err := r.decoder(ctx, id); err != nil { // which limits the requests for unknown ids
-		if isOutage(err) || errors.Is(err, ErrAmbiguous) {
+		if isOutage(err) || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrBusy) {
 			return nil, err
 		}
 		return nil, ctx.Err()
@@ -44,9 +52,10 @@ func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 	known.expires = time.Now().Add(rest)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.subjects == nil || len(r.subjects) >= maxSchemas {
-		r.subjects = map[ID]knownSubjects{}
+	if r.subjects == nil || len(r.subjects) >= maxSchemas || r.subjectBytes > maxSubjectBytes {
+		r.subjects, r.subjectBytes = map[ID]knownSubjects{}, 0
 	}
+	r.subjectBytes += known.size() - r.subjects[id].size()
 	r.subjects[id] = known
 	return known.names, known.err
 }

@@ -12,6 +12,8 @@ import (
 // maxDeadLetterTopics bounds the names in a receipt, which the metadata stores.
 const maxDeadLetterTopics = 100
 
+const deadLetterPrefix = "the dead-letter topics of share groups: "
+
 // deadLetterTopics names, for the receipt, the topics that share groups may have copied records to. The groups'
 // settings cannot narrow them down, because they may have changed since.
 func deadLetterTopics(img *image.Image, e *image.Erasure) []string {
@@ -29,5 +31,22 @@ func deadLetterTopics(img *image.Image, e *image.Erasure) []string {
 	if more := len(names) - maxDeadLetterTopics; more > 0 {
 		names = append(names[:maxDeadLetterTopics], fmt.Sprintf("and %d more", more))
 	}
-	return []string{"the dead-letter topics of share groups: " + strings.Join(names, ", ")}
+	return []string{deadLetterPrefix + strings.Join(names, ", ")}
+}
+
+// HideTopics returns the unreached copies of a receipt without the names of topics that its reader may not describe.
+func HideTopics(unreached []string, sees func(topic string) bool) []string {
+	unreached = slices.Clone(unreached)
+	for i, line := range unreached {
+		list, found := strings.CutPrefix(line, deadLetterPrefix)
+		if !found {
+			continue
+		}
+		names := strings.Split(list, ", ")
+		shown := slices.DeleteFunc(names, func(name string) bool { return !sees(name) }) // also "and 5 more"
+		if len(shown) < len(names) {
+			unreached[i] = deadLetterPrefix + strings.Join(append(shown, "those that you may not describe"), ", ")
+		}
+	}
+	return unreached
 }

@@ -74,7 +74,7 @@ func (r *result) WriteText(w io.Writer) (err error) {
 		r.Table.writeQueries(w)
 	case r.Rows > 0:
 		_, err = fmt.Fprintf(w, "in DuckDB: select * from read_parquet('%s/**/*.parquet', union_by_name = true);\n",
-			strings.ReplaceAll(r.To, "'", "''"))
+			strings.NewReplacer("'", "''", "[", "[[]", "*", "[*]", "?", "[?]").Replace(r.To)) // it is part of a glob
 	}
 	return err
 }

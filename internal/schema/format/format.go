@@ -76,7 +76,13 @@ func tooLarge(what string, size, limit int) error {
 	return fmt.Errorf("%s has %d bytes; the limit is %d MiB", what, size, limit>>20)
 }
 
-func parse(kind, text string, references []Reference, strict bool) (s *Schema, err error) {
+// CheckStoredSize fails for a schema that is too large for ParseStored.
+func CheckStoredSize(text string, references []Reference) error {
+	_, err := totalSize(text, references, false)
+	return err
+}
+
+func totalSize(text string, references []Reference, strict bool) (int, error) {
 	size, limit := len(text), maxStoredSize
 	if strict {
 		limit = maxTotalSize
@@ -85,7 +91,15 @@ func parse(kind, text string, references []Reference, strict bool) (s *Schema, e
 		size += len(reference.Text)
 	}
 	if size > limit {
-		return nil, tooLarge("the schema with its references", size, limit)
+		return 0, tooLarge("the schema with its references", size, limit)
+	}
+	return size, nil
+}
+
+func parse(kind, text string, references []Reference, strict bool) (s *Schema, err error) {
+	size, err := totalSize(text, references, strict)
+	if err != nil {
+		return nil, err
 	}
 	if text = strings.TrimPrefix(text, "\ufeff"); strings.TrimSpace(text) == "" {
 		return nil, errors.New("the schema is empty")

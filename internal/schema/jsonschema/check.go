@@ -17,6 +17,9 @@ type checker struct {
 	assumed  []claim // those in results that hold, or are being proved
 }
 
+// maxClaims bounds the memory of the results that a check remembers. Further claims are proved again when needed.
+const maxClaims = 50_000
+
 // claim says that the reader accepts the writer's values of some types. Without types it says that both are the same.
 type claim struct {
 	reader, writer *node
@@ -52,11 +55,13 @@ func (c *checker) prove(key claim, proof func() *mismatch) *mismatch {
 	start := len(c.assumed)
 	c.results[key], c.assumed = nil, append(c.assumed, key)
 	m := proof()
-	if m != nil {
+	if full := len(c.results) > maxClaims; m != nil || full {
 		for _, withdrawn := range c.assumed[start:] {
 			delete(c.results, withdrawn)
 		}
-		c.results[key], c.assumed = m, c.assumed[:start]
+		if c.assumed = c.assumed[:start]; !full {
+			c.results[key] = m
+		}
 	}
 	return m
 }

@@ -60,7 +60,9 @@ func (m *mismatch) explain() (path, text string) {
 
 type validator struct {
 	*compat.Budget
-	unsupported error // makes the result unknown
+	unsupported error               // makes the result unknown
+	programs    map[string]*program // by pattern; each is charged once
+	caches      bool                // the schema keeps the programs for its next value
 }
 
 // evaluated has the positions of the properties or items that a schema applied to. It is nil if nobody needs them.
@@ -78,7 +80,7 @@ func (s *Schema) Validate(text []byte) error {
 	if err != nil {
 		return err
 	}
-	v := validator{Budget: &compat.Budget{Steps: validationSteps + validationStepsPerByte*len(text)}}
+	v := validator{Budget: &compat.Budget{Steps: validationSteps + validationStepsPerByte*len(text)}, caches: true}
 	switch m := v.validate(s.root, value, nil); {
 	case v.Exhausted():
 		return errors.New("the schema is too complex to validate this value")
@@ -220,19 +222,6 @@ func (v *validator) keyOf(value any) string {
 		v.Spend(len(key) / 2)
 	}
 	return key
-}
-
-func (v *validator) matches(p *pattern, text string) bool {
-	if v.unsupported != nil || v.Exhausted() {
-		v.Spend(1)
-		return false
-	}
-	compiled, err := p.compile()
-	if err != nil {
-		v.unsupported = fmt.Errorf("the pattern %.200q cannot be evaluated: %w", p.text, err)
-		return false
-	}
-	return v.Spend(compiled.size*(1+len(text)/bytesPerStep)) && compiled.MatchString(text)
 }
 
 func (r *rules) checkCount(of typeSet, count int) *mismatch {

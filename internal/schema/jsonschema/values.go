@@ -2,14 +2,10 @@ package jsonschema
 
 import (
 	"encoding/json"
-	"errors"
 	"math/big"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
@@ -18,8 +14,6 @@ const (
 	// maxDigits bounds the length and the exponent of a number, since arithmetic is exact. Every double fits.
 	maxDigits   = 400
 	numberRange = "a number with at most 400 digits and an exponent of at most 400"
-	// maxPattern bounds a regular expression that is evaluated. Its program can be a thousand times as long.
-	maxPattern = 4096
 	// bytesPerStep converts the length of a text to steps of a budget.
 	bytesPerStep = 32
 )
@@ -81,53 +75,4 @@ func appendKey(dst []byte, tree any) []byte {
 		}
 	}
 	return append(dst, ';')
-}
-
-// pattern is a regular expression. It is compiled at its first use: a schema may have one that Go does not support,
-// such as a lookahead, and most checks only compare its text.
-type pattern struct {
-	text    string
-	compile func() (program, error)
-}
-
-type program struct {
-	*regexp.Regexp
-	size int
-}
-
-func newPattern(text string) *pattern {
-	return &pattern{text, sync.OnceValues(func() (program, error) {
-		if len(text) > maxPattern {
-			return program{}, errors.New("it is too long")
-		}
-		source := translateEscapes(text)
-		tree, err := syntax.Parse(source, syntax.Perl)
-		if err != nil {
-			return program{}, err
-		}
-		instructions, err := syntax.Compile(tree.Simplify())
-		if err != nil {
-			return program{}, err
-		}
-		compiled, err := regexp.Compile(source)
-		return program{compiled, len(instructions.Inst)}, err
-	})}
-}
-
-// translateEscapes replaces ECMAScript's \uXXXX with Go's \x{XXXX}.
-func translateEscapes(text string) string {
-	var out strings.Builder
-	for {
-		before, after, found := strings.Cut(text, `\`)
-		switch {
-		case !found || after == "":
-			return out.String() + text
-		case after[0] == 'u' && len(after) >= 5:
-			out.WriteString(before + `\x{` + after[1:5] + "}")
-			text = after[5:]
-		default:
-			out.WriteString(before + `\` + after[:1])
-			text = after[1:]
-		}
-	}
 }

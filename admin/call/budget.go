@@ -1,0 +1,97 @@
+package call
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/memory"
+)
+
+// maxResponseCost is the most that a response is charged, so that one of any size can be sent.
+const maxResponseCost = 32 << 20
+
+type callerKey struct{}
+
+// Guard returns the request that a listener passes to a handler. Its body is charged as it arrives, and only its first
+// bytes can be read until the caller has passed a permission check. A handler therefore cannot omit either.
+func (c *Caller) Guard(r *http.Request, route Route) *http.Request {
+	if r.Body == nil || r.Body == http.NoBody {
+		return r
+	}
+	ctx := r.Context()
+	if route.Permission != Public { // callers without a name get no share of the budget
+		ctx = context.WithValue(ctx, callerKey{}, c)
+	}
+	r = r.WithContext(ctx)
+	r.Body = &guardedBody{ReadCloser: r.Body, request: r, caller: c, route: route}
+	return r
+}
+
+type guardedBody struct {
+	io.ReadCloser
+	request *http.Request
+	caller  *Caller
+	route   Route
+	read    int
+}
+
+// Read implements io.Reader.
+func (b *guardedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.read += n
+	authorized := b.caller.rules.Authorizer == nil || b.caller.authorized.Load()
+	switch public := b.route.Permission == Public; {
+	case public && b.read > MaxPublicBodyBytes, !public && b.read > smallBodyBytes && !authorized:
+		return 0, Refuse(http.StatusForbidden, "a request of this size needs a permission")
+	case b.route.StreamsBody:
+		return n, err
+	}
+	if rejected := charge(b.request.Context(), n*byteCost); rejected != nil {
+		return 0, rejected
+	}
+	return n, err
+}
+
+// User names the caller's share of the node's memory budget. Callers without a login are told apart by address.
+func (c *Caller) User() string {
+	switch {
+	case c == nil:
+		return ""
+	case c.Who.Principal == access.Anonymous:
+		return c.Who.Address.String()
+	}
+	return c.Who.Principal
+}
+
+// Reserve waits for memory from the node's budget. Release it before reserving again, sending a Kafka request or
+// writing the response. A nil Caller never waits.
+func (c *Caller) Reserve(ctx context.Context, bytes int64) (release func(), err error) {
+	if c == nil || bytes <= memory.Free {
+		return func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if release, err = c.rules.Memory.Reserve(ctx, c.User(), bytes); err != nil {
+		return nil, Busy()
+	}
+	return release, nil
+}
+
+// Keep charges memory to the listener until the request ends. The client decides how long that is, so it must not come
+// from the budget for which other requests wait.
+func (*Caller) Keep(ctx context.Context, bytes int64) error { return charge(ctx, int(bytes)) }
+
+// KeepResponse is Keep for a response. It never rejects that of a change, which has happened.
+func KeepResponse(r *http.Request, bytes int) error {
+	if err := charge(r.Context(), min(bytes, maxResponseCost)); r.Method == http.MethodGet {
+		return err
+	}
+	return nil
+}
+
+// Busy is the error for a request that gets no memory.
+func Busy() error {
+	return Refuse(http.StatusServiceUnavailable, "too many large requests are in progress: retry later")
+}

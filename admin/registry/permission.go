@@ -1,0 +1,76 @@
+package registry
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+// permission is checked before the handler of a route runs. Every route has one.
+type permission func(*request) error
+
+// onSettings requires an operation on the subject's topic. The empty subject stands for the global settings.
+func onSettings(operation access.Operation) permission {
+	return func(r *request) error { return r.need(operation, r.subject) }
+}
+
+// onSubject requires an operation on the subject's topic.
+func onSubject(operation access.Operation) permission {
+	return func(r *request) error { return r.needSubject(operation, r.subject) }
+}
+
+// onResults is for routes that read no body, and return only the schemas and subjects that the caller may read.
+func onResults(*request) error { return nil }
+
+// serve authorizes a request and calls the handler. An alias has the permissions of its target, but a denial does not
+// name that.
+func (route *route) serve(r *request) (document any, err error) {
+	named := r.subject
+	if slices.Contains(route.path[:len(route.path)-1], "subjects") {
+		if err := r.followAlias(); err != nil {
+			return nil, err
+		}
+	}
+	aliased := r.subject != named
+	if err = route.permit(r); err == nil {
+		document, err = route.handle(r)
+	}
+	if !aliased || !r.hides(r.subject) {
+		return document, err
+	}
+	if denial, ok := errors.AsType[*registry.Error](err); !ok || denial.Code != registry.Forbidden {
+		return document, err
+	}
+	r.subject = named // a caller without permissions gets the same denial as for any other subject
+	if err := route.permit(r); err != nil {
+		return nil, err
+	}
+	if err := r.needSubject(access.Describe, named); err != nil {
+		return nil, err
+	}
+	return nil, registry.Errorf(registry.Forbidden, "%s is not authorized to use the target of the alias %s: grant the "+
+		"permission on the target's topic with `firn acl add`", r.caller.Who.Principal, named)
+}
+
+// followAlias replaces the subject by the target of its alias, if it has one.
+func (r *request) followAlias() error {
+	alias, err := query(r.ctx, &r.Reader, func(state *registry.State) (*string, error) {
+		return state.EffectiveConfig(r.subject).Alias, nil
+	})
+	if err == nil && alias != nil && *alias != "" {
+		in, _ := subjectname.Split(r.subject)
+		r.subject, err = registry.ParseSubject(subjectname.Qualify(in, *alias))
+	}
+	return err
+}
+
+// visible returns a configuration without an alias whose target the caller may not describe.
+func (r *request) visible(config registry.Config) registry.Config {
+	if config.Alias != nil && *config.Alias != "" && r.hides(*config.Alias) {
+		config.Alias = nil
+	}
+	return config
+}

@@ -1,0 +1,114 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/schema/subjectname"
+)
+
+const (
+	// maxSchemaMemory bounds the parsing of a new schema with its references. It has room for 15,000 Avro fields.
+	maxSchemaMemory = 96 << 20
+	// maxRuleBytes bounds the metadata and the rule set of a request. It has room for a tag on each of 5,000 fields.
+	maxRuleBytes = 256 << 10
+	// maxInheritedBytes bounds what a version stores beyond twice its request, and the size of a configuration.
+	maxInheritedBytes = 64 << 10
+	// ruleByteMemory is the most that a byte of metadata takes while it is merged.
+	ruleByteMemory = 64
+)
+
+// footprint is what it takes to work with a schema.
+type footprint struct {
+	parse, check int64 // estimated memory
+	rules        int   // bytes of metadata and rules
+}
+
+func (s *Schema) ruleBytes() int { return len(s.Metadata) + len(s.RuleSet) }
+
+func (s *State) measure(schema *Schema) (f footprint, complete bool) {
+	references, err := s.resolve(nil, schema.targets(), map[string]bool{})
+	if f.rules = schema.ruleBytes(); err != nil || format.CheckStoredSize(schema.Text, references) != nil {
+		return f, false // it will not be parsed
+	}
+	f.parse = format.Memory(schema.Type, schema.Text, references)
+	f.check = format.CheckMemory(schema.Type, schema.Text, references)
+	return f, true
+}
+
+func (s *State) footprintOf(v *Version) footprint {
+	if known := v.footprint.Load(); known != nil {
+		return *known
+	}
+	f, complete := s.measure(&v.Schema)
+	if complete {
+		v.footprint.Store(&f)
+	}
+	return f
+}
+
+// largest returns the highest values among the versions of a subject.
+func (s *State) largest(subject string) (most footprint) {
+	for _, v := range lookUp(s, s.subjects, subject) {
+		f := s.footprintOf(v)
+		most = footprint{max(most.parse, f.parse), max(most.check, f.check), max(most.rules, f.rules)}
+	}
+	return most
+}
+
+// VersionMemory estimates the memory of parsing and printing a version.
+func (s *State) VersionMemory(v *Version) int64 { return s.footprintOf(v).parse }
+
+// Memory estimates the peak memory of finding, checking or registering a schema under a subject, whose versions are
+// parsed one at a time. It is 0 for a schema that is rejected before it is parsed.
+func (s *State) Memory(subject string, schema Schema) int64 {
+	own, err := s.admit(subject, schema, true)
+	if err != nil {
+		return 0
+	}
+	old, c := s.largest(subject), s.EffectiveConfig(subject)
+	if schema.Text == "" { // it stands for the latest version
+		own.parse = old.parse
+	}
+	return own.parse + old.parse + max(own.check, old.check) + ruleByteMemory*int64(own.rules+old.rules+c.ruleBytes())
+}
+
+func (c *Config) ruleBytes() int {
+	return len(c.DefaultMetadata) + len(c.OverrideMetadata) + len(c.DefaultRuleSet) + len(c.OverrideRuleSet)
+}
+
+// admit rejects the schema of a request if it is beyond a limit. With lax, the limits leave room for what the subject
+// already has, so that serializers still find a schema that was stored without them.
+func (s *State) admit(subject string, schema Schema, lax bool) (footprint, error) {
+	schema.context, _ = subjectname.Split(subject)
+	schema.References = slices.Clone(schema.References)
+	for i, ref := range schema.References { // as in prepare, Latest skips soft-deleted versions
+		if v, err := s.Version(subjectname.Resolve(schema.context, ref.Subject), ref.Version, false); err == nil {
+			schema.References[i].Version = v.Number
+		}
+	}
+	own, _ := s.measure(&schema)
+	var old footprint
+	if lax && (own.parse > maxSchemaMemory || own.rules > maxRuleBytes) {
+		old = s.largest(subject)
+	}
+	switch {
+	case own.rules > max(maxRuleBytes, old.rules*3/2):
+		return own, Errorf(InvalidSchema, "Invalid schema: its metadata and ruleSet have %d bytes; the limit is %d KiB",
+			own.rules, maxRuleBytes>>10)
+	case own.parse > max(maxSchemaMemory, old.parse*3/2):
+		return own, Errorf(InvalidSchema, "Invalid schema: parsing it with its references needs about %d MiB; the limit "+
+			"is %d MiB. Remove fields or references", own.parse>>20, maxSchemaMemory>>20)
+	}
+	return own, nil
+}
+
+// checkInherited keeps small requests from storing copies of large metadata.
+func (c *candidate) checkInherited(sent *Schema) error {
+	inherited, limit := c.ruleBytes()-sent.ruleBytes(), maxInheritedBytes+len(sent.Text)+sent.ruleBytes()
+	if inherited > limit {
+		return Errorf(InvalidSchema, "Invalid schema: it would inherit %d bytes of metadata and rules; the limit is %d. "+
+			"Send metadata and ruleSet with the schema, or shorten those of the configuration", inherited, limit)
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+const (
+	// memoryPerJSONByte covers the growth and the copies of a value's JSON.
+	memoryPerJSONByte = 4
+	// maxValueMemory bounds the decoding of one value under a Budget.
+	maxValueMemory = 96 << 20
+)
+
+// ErrBusy means that a Budget had no room. It says nothing about the value or its schema.
+var ErrBusy = errors.New("not enough memory to decode")
+
+// Budget is the memory of a request that decodes values on a node.
+type Budget interface {
+	// Reserve waits for the memory of a step of work. A decoder holds one reservation at a time.
+	Reserve(ctx context.Context, bytes int64) (release func(), err error)
+	// Keep charges memory until the request ends.
+	Keep(ctx context.Context, bytes int64) error
+}
+
+type budgetKey struct{}
+
+// WithBudget returns a context in which a Registry charges parsing, decoding and caching before it does them.
+func WithBudget(ctx context.Context, budget Budget) context.Context {
+	return context.WithValue(ctx, budgetKey{}, budget)
+}
+
+func budgetOf(ctx context.Context) Budget {
+	budget, _ := ctx.Value(budgetKey{}).(Budget)
+	return budget
+}
+
+// within runs work under a reservation, if the context has a Budget.
+func within[T any](ctx context.Context, bytes int64, work func() (T, error)) (result T, _ error) {
+	if budget := budgetOf(ctx); budget != nil {
+		release, err := budget.Reserve(ctx, bytes)
+		if err != nil {
+			return result, fmt.Errorf("%w: %w", ErrBusy, err)
+		}
+		defer release()
+	}
+	return work()
+}
+
+// charged decodes a value within the Budget of the context. Few values expand much, so it starts with a small
+// reservation, and starts again with a larger one if that is used up.
+func (decode decoder) charged(ctx context.Context, frame Frame) (Decoded, error) {
+	const base, perByte, growth = 512 << 10, 8, 4
+	if budgetOf(ctx) == nil {
+		return decode(frame)
+	}
+	for frame.memory = base + perByte*int64(len(frame.Payload)); ; frame.memory *= growth {
+		frame.memory = min(frame.memory, maxValueMemory)
+		decoded, err := within(ctx, frame.memory, func() (Decoded, error) { return decode(frame) })
+		if !errors.Is(err, errTooLarge) {
+			return decoded, err
+		}
+		if frame.memory == maxValueMemory {
+			return decoded, fmt.Errorf("%w for a node to decode: read it with `firn consume`", err)
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package format
+
+import (
+	"strings"
+
+	"github.com/firnlog/firn/internal/schema/compat"
+	"github.com/firnlog/firn/internal/schema/protoschema"
+)
+
+// The weights in this file are measured bytes. The fuzz targets for cost compare them with what the parsers allocate.
+const (
+	fileMemory, byteMemory = 8 << 10, 8
+	// descriptorByteMemory applies to a FileDescriptorProto in base64, which is printed and then parsed.
+	descriptorByteMemory = 150
+	// nameCopies is how often an element may repeat its namespace, whose length the parsers limit to maxScope.
+	nameCopies, maxScope = 3, 1536
+	// patternMemory and claimMemory are the most that the check of a JSON Schema compiles and remembers.
+	patternMemory, claimMemory = 12 << 20, 12 << 20
+)
+
+// Memory estimates the peak memory of parsing a schema with its references, without parsing it.
+func Memory(kind, text string, references []Reference) int64 {
+	size := textMemory(kind, text)
+	for _, reference := range references {
+		size += textMemory(kind, reference.Text)
+	}
+	return size
+}
+
+// CheckMemory estimates what Check needs besides the two schemas. The larger of their estimates applies.
+func CheckMemory(kind, text string, references []Reference) int64 {
+	if kind != JSON {
+		return 0
+	}
+	size, patterns := int64(0), int64(0)
+	for _, file := range append([]Reference{{Text: text}}, references...) {
+		size += int64(len(file.Text))
+		if strings.Contains(file.Text, `"pattern`) || strings.Contains(file.Text, `\u00`) {
+			patterns = patternMemory
+		}
+	}
+	return patterns + min(size*size, claimMemory) // each subschema may be compared with each other one
+}
+
+func textMemory(kind, text string) int64 {
+	size := fileMemory + byteMemory*int64(len(text))
+	if kind == Protobuf && protoschema.IsDescriptor(text) {
+		return size + descriptorByteMemory*int64(len(text))
+	}
+	plain, _ := compat.BlankComments(text)
+	if kind == Protobuf {
+		return size + protobufMemory(plain)
+	}
+	n, scope := countJSON(plain)
+	if kind == JSON {
+		return size + 700*n['{'] + 600*n['['] + 250*n[':'] + 100*n[','] + 600*(n['e']+n['E']) + nameCopies*scope*n['{']
+	}
+	values := max(n['"']-n[':'], 0)
+	return size + 1200*n['{'] + 200*n['['] + 500*n[':'] + 100*n[','] + (100+nameCopies*scope)*values
+}
+
+// countJSON counts the bytes outside of strings, and the strings. It also returns the length of the longest value that
+// may be a namespace or a base URI.
+func countJSON(text []byte) (counts [256]int64, scope int64) {
+	isScope := false
+	for i := 0; i < len(text); i++ {
+		if counts[text[i]]++; text[i] != '"' {
+			isScope = isScope && (text[i] == ':' || text[i] <= ' ')
+			continue
+		}
+		end, escaped := stringEnd(text, i)
+		if isScope {
+			scope = max(scope, int64(end-i))
+		}
+		switch string(text[i+1 : end]) {
+		case "name", "namespace", "id", "$id":
+			isScope = true
+		default:
+			isScope = escaped
+		}
+		i = end
+	}
+	return counts, min(scope, maxScope)
+}
+
+// stringEnd returns the position of the quote that closes a string, or of the end of its line.
+func stringEnd(text []byte, start int) (end int, escaped bool) {
+	for end = start + 1; end < len(text) && text[end] != text[start] && text[end] != '\n'; end++ {
+		if text[end] == '\\' {
+			end, escaped = end+1, true
+		}
+	}
+	return min(end, len(text)), escaped
+}
+
+func protobufMemory(text []byte) int64 {
+	var n [256]int64
+	var tokens, word, longest, depth, deepest int64
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		if n[c]++; c == '_' || c == '.' || c >= '0' && c <= '9' || c|' ' >= 'a' && c|' ' <= 'z' {
+			if word++; word == 1 {
+				tokens++
+			}
+			longest = max(longest, word)
+			continue
+		}
+		if word = 0; c > ' ' {
+			tokens++
+		}
+		switch c {
+		case '"', '\'':
+			i, _ = stringEnd(text, i)
+		case '{':
+			depth++
+			deepest = max(deepest, depth)
+		case '}':
+			depth--
+		}
+	}
+	elements, scope := n[';']+n['{']+3*n['<'], min(longest*(1+deepest), maxScope)
+	return 220*(tokens+2*n['.']) + 1000*(n['{']+n['(']+n[',']) + 2400*(n[':']+n['<']) + nameCopies*scope*elements
+}

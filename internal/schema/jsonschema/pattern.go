@@ -1,0 +1,106 @@
+package jsonschema
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+	"sync/atomic"
+
+	patterncost "github.com/firnlog/firn/internal/pattern"
+)
+
+const (
+	// maxPattern bounds the text of a regular expression that is evaluated.
+	maxPattern = 4096
+	// maxPatternCost bounds its parsing and its program to a few megabytes. ^.{1,1000}$ costs about 1,000.
+	maxPatternCost = 16 << 10
+	// compileSteps are charged for each unit of that cost, so a check compiles at most 10 MB of programs.
+	compileSteps = 10
+)
+
+var errCostlyPattern = errors.New("it is too long, or has too many repetitions, Unicode classes or case-insensitive " +
+	"ranges")
+
+// pattern is a regular expression. It is compiled at its first use: a schema may have one that Go does not support,
+// such as a lookahead, and most checks only compare its text.
+type pattern struct {
+	text   string
+	cached atomic.Pointer[program]
+}
+
+type program struct {
+	*regexp.Regexp
+	size, parseCost int
+}
+
+func newPattern(text string) *pattern { return &pattern{text: text} }
+
+func (v *validator) matches(p *pattern, text string) bool {
+	if !v.Spend(1) || v.unsupported != nil {
+		return false
+	}
+	compiled := v.programs[p.text]
+	if compiled == nil {
+		var err error
+		if compiled, err = v.compile(p); err != nil {
+			if !v.Exhausted() {
+				v.unsupported = fmt.Errorf("the pattern %.200q cannot be evaluated: %w", p.text, err)
+			}
+			return false
+		}
+		if v.programs == nil {
+			v.programs = map[string]*program{}
+		}
+		v.programs[p.text] = compiled
+	}
+	return v.Spend(compiled.size*(1+len(text)/bytesPerStep)) && compiled.MatchString(text)
+}
+
+// compile charges each stage before it runs. A cached program costs the same, so results do not depend on the cache.
+func (v *validator) compile(p *pattern) (*program, error) {
+	if cached := p.cached.Load(); cached != nil {
+		v.Spend(compileSteps * (cached.parseCost + cached.size))
+		return cached, nil
+	}
+	if len(p.text) > maxPattern {
+		return nil, errCostlyPattern
+	}
+	charge := func(cost int) bool { return cost <= maxPatternCost && v.Spend(compileSteps*cost) }
+	source := translateEscapes(p.text)
+	compiled := &program{parseCost: patterncost.ParseCost(source)}
+	if !charge(compiled.parseCost) {
+		return nil, errCostlyPattern
+	}
+	tree, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if compiled.size = patterncost.Size(tree); !charge(compiled.size) {
+		return nil, errCostlyPattern
+	}
+	// The empty group prevents a one-pass program, which would copy a class for each of its repetitions.
+	if compiled.Regexp, err = regexp.Compile("()" + source); err == nil && v.caches {
+		p.cached.Store(compiled)
+	}
+	return compiled, err
+}
+
+// translateEscapes replaces ECMAScript's \uXXXX with Go's \x{XXXX}.
+func translateEscapes(text string) string {
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(text, `\`)
+		switch {
+		case !found || after == "":
+			return out.String() + text
+		case after[0] == 'u' && len(after) >= 5:
+			out.WriteString(before + `\x{` + after[1:5] + "}")
+			text = after[5:]
+		default:
+			out.WriteString(before + `\` + after[:1])
+			text = after[1:]
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package schema
+
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// The measured memory of the parts of a dynamic message, with their JSON.
+const messageMemory, fieldMemory, elementMemory, valueByteMemory = 500, 150, 100, 12
+
+// protobufMeter charges the memory of messages from their encoding, before they are decoded.
+type protobufMeter struct {
+	left  int64
+	types interface {
+		protoregistry.ExtensionTypeResolver
+		protoregistry.MessageTypeResolver
+	}
+}
+
+// fits charges a message. It stops at malformed data, where the decoder stops too.
+func (m *protobufMeter) fits(message protoreflect.MessageDescriptor, data []byte, depth int) bool {
+	for m.left -= messageMemory; len(data) > 0 && m.left >= 0 && depth <= 2*maxNesting; { // a map's entry is a level
+		number, encoding, tagSize := protowire.ConsumeTag(data)
+		if tagSize < 0 {
+			break
+		}
+		value := data[tagSize:]
+		size := protowire.ConsumeFieldValue(number, encoding, value)
+		if size < 0 {
+			break
+		}
+		if value, data = value[:size], value[size:]; encoding == protowire.BytesType {
+			value, _ = protowire.ConsumeBytes(value)
+		}
+		m.left -= fieldMemory
+		if field := m.field(message, number); field != nil && field.Message() != nil {
+			m.fits(field.Message(), value, depth+1)
+		} else {
+			m.left -= valueByteMemory*int64(len(value)) + elementMemory*listElements(field, value)
+		}
+	}
+	return m.left >= 0
+}
+
+// fitsContent charges the message inside a google.protobuf.Any. Other values cost nothing.
+func (m *protobufMeter) fitsContent(value protoreflect.Value) bool {
+	message, ok := value.Interface().(protoreflect.Message)
+	if !ok || message.Descriptor().FullName() != "google.protobuf.Any" {
+		return true
+	}
+	fields := message.Descriptor().Fields()
+	url, content := fields.ByNumber(1), fields.ByNumber(2)
+	if url == nil || content == nil {
+		return true
+	}
+	data, _ := message.Get(content).Interface().([]byte)
+	inner, err := m.types.FindMessageByURL(message.Get(url).String())
+	return err != nil || m.fits(inner.Descriptor(), data, 0)
+}
+
+func (m *protobufMeter) field(of protoreflect.MessageDescriptor, number protowire.Number) protoreflect.FieldDescriptor {
+	if field := of.Fields().ByNumber(number); field != nil || !of.ExtensionRanges().Has(number) {
+		return field
+	}
+	if extension, err := m.types.FindExtensionByNumber(of.FullName(), number); err == nil {
+		return extension.TypeDescriptor()
+	}
+	return nil
+}
+
+// listElements counts the numbers that a value adds to a repeated field.
+func listElements(field protoreflect.FieldDescriptor, value []byte) (count int64) {
+	if field == nil || !field.IsList() {
+		return 0
+	}
+	switch field.Kind() {
+	case protoreflect.StringKind, protoreflect.BytesKind:
+		return 0
+	case protoreflect.FloatKind, protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind:
+		return int64(len(value) / 4)
+	case protoreflect.DoubleKind, protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind:
+		return int64(len(value) / 8)
+	}
+	for _, b := range value {
+		count += int64(1 - b>>7) // the last byte of a varint
+	}
+	return count
+}
