@@ -40,7 +40,11 @@ func LoadFile(file string, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return configOf(written, environ, "")
+	cfg, err := configOf(written, environ, "")
+	if err != nil {
+		return nil, written.redact(err) // users who may not read the file see the error
+	}
+	return cfg, nil
 }
 
 func configOf(written clientProperties, environ []string, jaasFile string) (*Config, error) {

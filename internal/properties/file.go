@@ -30,6 +30,9 @@ func Parse(name string, data []byte) ([]Entry, error) {
 			entries = append(entries, Entry{Name: key, Value: value, Origin: origin})
 		}
 	}
+	if err := checkLineBreaks(entries); err != nil {
+		return nil, err
+	}
 	return entries, nil
 }
 

@@ -1,0 +1,36 @@
+package clientconfig
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// redactedError is an error whose text has no values.
+type redactedError struct {
+	text  string
+	cause error
+}
+
+func (e redactedError) Error() string { return e.text }
+func (e redactedError) Unwrap() error { return e.cause }
+
+// redact replaces the values in an error with the names of their properties. Keywords such as SASL_SSL and very short
+// values stay, because advice contains them too.
+func (p clientProperties) redact(err error) error {
+	const shortest = 6
+	var pairs []string
+	for _, name := range slices.SortedFunc(maps.Keys(p), func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(p[b]), len(p[a])), cmp.Compare(a, b))
+	}) {
+		value := p[name]
+		keyword := (name == "security.protocol" || name == "sasl.mechanism") && value == strings.ToUpper(value)
+		// No error quotes credentials, and replacing one that is an ordinary word would reveal it.
+		credential := strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret") || name == "sasl.username"
+		if len(value) >= shortest && !keyword && !credential {
+			pairs = append(pairs, value, "<"+name+">")
+		}
+	}
+	return redactedError{strings.NewReplacer(pairs...).Replace(err.Error()), err}
+}
