@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/firnlog/firn/admin/attachments"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/node/base"
@@ -19,6 +20,9 @@ func newAttachments(parts *lifecycle.Parts, b *base.Base, own objectstore.Bucket
 	stores := attach.NewStores(own, b.Meta, func(ctx context.Context, url string) (
 		objectstore.Bucket, func() error, error,
 	) {
+		if err := attachEndpoints(b).Check(url); err != nil {
+			return nil, nil, err
+		}
 		if deps.Sources != nil {
 			return deps.Sources(url), func() error { return nil }, nil
 		}
@@ -38,6 +42,20 @@ func newAttachments(parts *lifecycle.Parts, b *base.Base, own objectstore.Bucket
 	}, b.Meta)
 	view.Watch(service.Apply)
 	return stores, service
+}
+
+func attachEndpoints(b *base.Base) attachments.Endpoints {
+	return attachments.Endpoints{
+		Own: append([]string{b.Config.ObjectStore}, b.Config.Attach...), Allowed: b.Config.AttachAllowedEndpoints,
+	}
+}
+
+// lendsCredentials returns whether a user, rather than the operator, has chosen the endpoint in an attachment's URL.
+func lendsCredentials(b *base.Base) func(url string) bool {
+	endpoints := attachEndpoints(b)
+	return func(url string) bool {
+		return b.Authorizer != nil && len(endpoints.Allowed) == 0 && endpoints.Unlisted(url) != ""
+	}
 }
 
 // attachAtStart attaches the stores of firn.attach before clients are served, who might otherwise create topics of the

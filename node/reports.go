@@ -46,7 +46,9 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 	}
 	_, class := objectstore.SplitClass(cfg.ObjectStore)
-	attached := &attachments.API{Client: attach.Client{Controller: b.Meta}, Pending: h.configured.Pending}
+	attached := &attachments.API{
+		Client: attach.Client{Controller: b.Meta}, Pending: h.configured.Pending, Endpoints: attachEndpoints(b),
+	}
 	b.Registerer.MustRegister(attached.Collector())
 	r := reports{
 		leaders: leaders, attached: attached, occupants: &occupantWatch{base: b, bucket: h.bucket},
@@ -67,7 +69,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		health: &overview.Health{
 			Nodes: nodes, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
-			OwnLevel: b.KnownLevel(), Attachments: attached.Describe,
+			OwnLevel: b.KnownLevel(), Attachments: attached.Describe, UnlistedEndpoint: lendsCredentials(b),
 		},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,

@@ -14,7 +14,8 @@ import (
 
 // API serves view.PathAttachments.
 type API struct {
-	Client attach.Client
+	Client    attach.Client
+	Endpoints Endpoints
 	// Pending returns the URLs of this node's firn.attach that it has failed to attach, with their errors.
 	Pending func() []attach.Status
 }
@@ -48,6 +49,12 @@ func (a *API) attach(r *http.Request, c *call.Caller) (view.Attachment, error) {
 	var request view.NewAttachment
 	if err := call.Read(r, &request); err != nil {
 		return view.Attachment{}, err
+	}
+	if endpoint := a.Endpoints.Unlisted(request.URL); endpoint != "" { // a failed attempt sends credentials too
+		c.Audit("attachment with an unlisted endpoint requested", "endpoint", endpoint)
+	}
+	if err := a.Endpoints.Check(request.URL); err != nil {
+		return view.Attachment{}, call.Refuse(http.StatusBadRequest, "%s", err)
 	}
 	status, err := a.Client.Attach(r.Context(), attach.Request{
 		URL: request.URL, Cluster: request.Cluster, Topics: request.Pattern, Prefix: request.Prefix,

@@ -21,6 +21,11 @@ func (j *judge) attachments() {
 				"The source "+source+" writes a newer format than this release reads, so its topics get no new records.",
 				"Upgrade the nodes of this cluster to the source's release.")
 		}
+		if j.UnlistedEndpoint != nil && j.UnlistedEndpoint(a.URL) {
+			j.find("attachment_endpoint_unlisted", view.Notice, one,
+				"The nodes send their object store credentials to the endpoint of the source "+source+", which a user chose.",
+				"List the endpoints that you trust in `firn.attach.allowed.endpoints` on all nodes.")
+		}
 		for _, topic := range a.Skipped {
 			if !topic.Conflict {
 				continue

@@ -7,9 +7,10 @@ import (
 
 // The settings of read replicas and their sources.
 const (
-	Attach       = Prefix + "attach"
-	AttachPollMs = Prefix + "attach.poll.ms"
-	RemoteRollMs = Prefix + "remote.roll.ms"
+	Attach                 = Prefix + "attach"
+	AttachPollMs           = Prefix + "attach.poll.ms"
+	AttachAllowedEndpoints = Prefix + "attach.allowed.endpoints"
+	RemoteRollMs           = Prefix + "remote.roll.ms"
 )
 
 // attachLevel is command.Level6, which this package cannot import.
@@ -55,6 +56,9 @@ func CopiedFromSource(source map[string]string) map[string]string {
 
 func attachRows() []row {
 	return []row{
+		{AttachAllowedEndpoints, List, "", ReadOnly, nil, Acts,
+			"Endpoints (https://HOST:PORT) that an attached store's URL may name, besides those in firn.object.store and " +
+				"firn.attach. They receive this node's credentials. `none` allows no others; empty allows all."},
 		{Attach, List, "", ReadOnly, nil, Acts,
 			"URLs of other clusters' object stores that this node attaches at startup, to serve their topics read-only. " +
 				"Removing a URL does not detach it. Requires feature level 6."},

@@ -42,7 +42,8 @@ func brokerNetworkRows() []row {
 			"Connections do not use a fixed thread pool."},
 		{"producer.purgatory.purge.interval.requests", Int, "1000", ReadOnly, nil, NoEffect, ""},
 		{"queued.max.request.bytes", Long, "-1", ReadOnly, nil, Acts,
-			"Maximum bytes of requests, and of unsent responses, in memory. Reading pauses above it; -1 is no limit."},
+			"Maximum bytes of requests, and of unsent responses, in memory. Reading pauses above it; -1 is no limit. " +
+				"It also sizes the memory for serving requests, and for groups, sessions and transactions."},
 		{"queued.max.requests", Int, "500", ReadOnly, atLeast(1), NoEffect,
 			"Queued requests are limited by size: see queued.max.request.bytes."},
 		{"request.timeout.ms", Int, "30000", ReadOnly, nil, NoEffect, ""},

@@ -57,7 +57,9 @@ type Config struct {
 	Messages Messages
 	// Attach has the URLs of the object stores that the node attaches at startup (firn.attach, none).
 	Attach []string
-	Links  Links
+	// AttachAllowedEndpoints may receive the credentials of the node (firn.attach.allowed.endpoints, all).
+	AttachAllowedEndpoints []string
+	Links                  Links
 	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
 	RegistryListener string
 	// RegistryAdvertised is where commands find it, like HTTPAdvertised (firn.registry.advertised.listener, none).

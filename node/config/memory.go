@@ -9,8 +9,8 @@ import (
 )
 
 // memoryShare is the part of the process's memory that each of its large users gets unless a setting says otherwise:
-// requests, answers, what is read from the object store, answers made of it, and the keys of the log cleaner. Five
-// eighths are theirs at most, and the rest is for all that has no bound of its own.
+// requests, answers, what is read from the object store, answers made of it, and the keys of the log cleaner. The work
+// on requests and the coordinators' state are sized like the requests. They are rarely all full at once.
 const memoryShare = 8
 
 // fitMemory lowers defaults that are too much for so many bytes of memory; 0 is no limit. What the sources set stays,

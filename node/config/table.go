@@ -199,6 +199,7 @@ func tierRows(c *Config) []row {
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
 		{"firn.tier.verify.max.bytes.per.second", into(&c.Tier.VerifyBytesPerSecond, settings.ParseLong)},
 		{settings.Attach, into(&c.Attach, list)},
+		{settings.AttachAllowedEndpoints, into(&c.AttachAllowedEndpoints, list)},
 		{settings.LinkConfigDir, into(&c.Links.Dir, text)},
 		{settings.LinkPollMs, into(&c.Links.Poll, milliseconds)},
 		{settings.AttachPollMs, into(&c.Tier.AttachPoll, milliseconds)},

@@ -1,0 +1,52 @@
+package attachments
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// Endpoints decides which endpoints may receive the node's object store credentials.
+type Endpoints struct {
+	// Own are the URLs of the stores in the node's configuration.
+	Own []string
+	// Allowed is firn.attach.allowed.endpoints. If it is empty, every endpoint is allowed.
+	Allowed []string
+}
+
+// Unlisted returns the endpoint in a store's URL if the node's configuration does not name it, and otherwise "". A URL
+// without one uses the endpoint of the node's environment.
+func (e Endpoints) Unlisted(storeURL string) string {
+	endpoint := endpointOf(storeURL)
+	same := func(other string) bool { return strings.EqualFold(strings.TrimSuffix(other, "/"), endpoint) }
+	if slices.ContainsFunc(e.Allowed, same) ||
+		slices.ContainsFunc(e.Own, func(own string) bool { return same(endpointOf(own)) }) {
+		return ""
+	}
+	return endpoint
+}
+
+// Check rejects the URL of a store whose endpoint is not allowed.
+func (e Endpoints) Check(storeURL string) error {
+	if endpoint := e.Unlisted(storeURL); endpoint != "" && len(e.Allowed) > 0 {
+		return fmt.Errorf("the endpoint %s may not receive this node's credentials: add it to %s on all nodes", endpoint,
+			settings.AttachAllowedEndpoints)
+	}
+	return nil
+}
+
+// endpointOf returns the scheme and host of a URL's endpoint. A store whose URL or endpoint is invalid is never opened.
+func endpointOf(storeURL string) string {
+	location, err := url.Parse(storeURL)
+	if err != nil {
+		return ""
+	}
+	endpoint, err := url.Parse(location.Query().Get("endpoint"))
+	if err != nil || endpoint.Host == "" {
+		return ""
+	}
+	return endpoint.Scheme + "://" + endpoint.Host
+}
