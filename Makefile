@@ -106,7 +106,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links long-timers long-disasters long-race-rest long-race-parts
+	long-links long-timers long-disasters long-race-rest long-race-parts long-guards
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -117,6 +117,9 @@ long-upgrades: upgrades ## same as upgrades
 long-kills: build versitygw ## test three processes under kill -9 and dropped connections, ten minutes each
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m ./integration/process \
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
+
+long-guards: ## send the largest accepted requests of every API, and bound their memory
+	CGO_ENABLED=0 $(GO) test -count=1 -timeout 30m ./integration/guards -args -full-size
 
 long-undo: build versitygw ## delete topics and records on three processes, and undo that under kill -9
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m -v ./integration/process \

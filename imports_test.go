@@ -357,7 +357,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "integration/...",
-		may:      ". node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
+		may:      "firntest . node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
 		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker cmd/firn/importer " +
 			"node/restore node/transfer",
 	},

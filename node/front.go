@@ -200,7 +200,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs, quorum: b.Meta, logger: b.Logger},
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
-		Joiner: p.coordinators.Joiner(), Shares: p.shares,
+		Joiner: p.coordinators.Joiner(), Shares: p.shares, Memory: b.Memory,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,
 		LogDirectories: func() []api.LogDirectory { return logDirectories(b) },
 		Quorum:         b.Meta, Features: b.Features, Quotas: p.quotas, LeaderLogs: p.reports.leaders.Logs,

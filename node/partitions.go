@@ -89,6 +89,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
 		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
+		Memory: b.Memory,
 		StreamsGroups: func(img *image.Image) config.StreamsGroups {
 			live, _ := b.At(img)
 			return live.StreamsGroups

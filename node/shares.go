@@ -28,6 +28,7 @@ func (n *Node) newShares(b *base.Base, p *partitions) *share.Manager {
 	lines, cfg := peers.NewPool(p.peers), &b.Config.Delivery
 	shares := share.New(share.Options{
 		Logger: b.Logger, Replicas: p.replicas, DeadLetters: letters, Now: b.Now, CatchUp: b.Meta.CatchUp,
+		Memory: b.Memory.ShareSessions,
 		Coordinator: func(ctx context.Context, group string, request kmsg.Request) (kmsg.Response, error) {
 			return p.coordinators.SendShareState(ctx, lines, group, request)
 		},

@@ -107,7 +107,9 @@ func (g *described) describeClassic(ctx context.Context, c *call.Caller) error {
 		var assigned kmsg.ConsumerMemberAssignment
 		if answer.ProtocolType == "consumer" && assigned.ReadFrom(m.MemberAssignment) == nil { // Connect assigns others
 			for _, topic := range assigned.Topics {
-				g.assign(topic.Topic, topic.Partitions)
+				if c.SeesTopic(topic.Topic) {
+					g.assign(topic.Topic, topic.Partitions)
+				}
 			}
 		}
 	}

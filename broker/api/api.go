@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,7 @@ import (
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -59,6 +61,8 @@ type Options struct {
 	Questions Questions
 	// LeaderLogs returns the logs of partitions that other brokers lead, as far as they respond. It may be nil.
 	LeaderLogs func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
+	// Memory is the node's budget; nil: no request waits for memory.
+	Memory *memory.Budget
 	// Quotas measures what clients take; nil: nobody is limited.
 	Quotas *quota.Quotas
 	// ProducerIDs hands out ids for InitProducerId.
@@ -120,6 +124,9 @@ type Handlers struct {
 	lost     lostBrokers
 	routes   map[int16]route
 	carried  map[int16]route // for other brokers
+	rights   map[int16]right
+
+	waitingBytes atomic.Int64 // of the requests that wait for memory
 
 	failureLog limit.Log
 }
@@ -128,7 +135,10 @@ type Handlers struct {
 func New(options Options) *Handlers {
 	h := &Handlers{
 		options: options, sessions: newSessionCache(options.FetchSessionSlots), joiner: options.Joiner,
-		failureLog: limit.Log{Lines: 1, Interval: failureEvery},
+		failureLog: limit.Log{Lines: 1, Interval: failureEvery}, rights: rights(),
+	}
+	if options.Memory != nil {
+		h.sessions.memory = options.Memory.FetchSessions
 	}
 	if h.joiner == nil && options.Transactions != nil {
 		h.joiner = options.Transactions
@@ -139,6 +149,10 @@ func New(options Options) *Handlers {
 
 // Dispatch serves one request. It has the form that the server calls.
 func (h *Handlers) Dispatch(ctx context.Context, req *wire.Request) wire.Reply {
+	return h.admit(ctx, req, h.options.Memory)
+}
+
+func (h *Handlers) serve(ctx context.Context, req *wire.Request) wire.Reply {
 	if client := h.quotasOf(req); client != nil {
 		return h.metered(ctx, req, client, len(req.Body))
 	}

@@ -48,7 +48,7 @@ func (h *Handlers) clientOf(req *wire.Request) machine.Client {
 	if alone, _, err := net.SplitHostPort(host); err == nil {
 		host = alone
 	}
-	client := machine.Client{ID: req.ClientID, Host: "/" + host}
+	client := machine.Client{ID: req.ClientID, Host: "/" + host, Principal: req.Conn.Principal()}
 	if c := h.caller(req); !c.unchecked() {
 		client.Sight = c
 	}

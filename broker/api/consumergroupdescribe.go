@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,17 +23,12 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrConsumerGroupDescribeResponse())
 	}
-	request.Groups = limitRepeats(request.Groups)
-	promised := make([]*promise, len(request.Groups))
-	for i, name := range request.Groups {
-		name = h.groupNamed(name)
-		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
-			promised[i] = kept(&kmsg.ConsumerGroupDescribeResponse{Groups: denied})
-			continue
-		}
-		promised[i] = h.options.Groups.ConsumerDescribe(name)
-	}
+	names, promised := h.describeEach(c, request.Groups,
+		h.options.Groups.ConsumerDescribe,
+		func(err error) kmsg.Response {
+			rejected := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
+			return &kmsg.ConsumerGroupDescribeResponse{Groups: rejected}
+		})
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 		for i, body := range bodies {
@@ -43,9 +37,9 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 				described = kmsg.NewConsumerGroupDescribeResponseGroup()
 				described.ErrorCode, described.ErrorMessage = fail(err)
 			}
-			described.Group = request.Groups[i] // as the client compares it
+			described.Group = names[i] // as the client compares it
 			for j := range described.Members {
-				validMember(&described.Members[j])
+				validMember(c, &described.Members[j])
 			}
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
@@ -71,11 +65,11 @@ func needAssignedTopics(c caller, members []kmsg.ConsumerGroupDescribeResponseGr
 	return nil
 }
 
-// validMember makes the names that a member has chosen valid UTF-8.
-func validMember(member *kmsg.ConsumerGroupDescribeResponseGroupMember) {
+// validMember makes the names that a member has chosen valid UTF-8, and omits hidden topics.
+func validMember(c caller, member *kmsg.ConsumerGroupDescribeResponseGroupMember) {
 	validText(&member.MemberID, &member.ClientID)
 	member.InstanceID, member.RackID = validOptional(member.InstanceID), validOptional(member.RackID)
-	member.SubscribedTopics = slices.Clone(member.SubscribedTopics) // the group may still use it
+	member.SubscribedTopics = c.visibleTopics(member.SubscribedTopics)
 	for i := range member.SubscribedTopics {
 		validText(&member.SubscribedTopics[i])
 	}

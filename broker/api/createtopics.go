@@ -27,6 +27,9 @@ type Placement interface {
 	Move(img *image.Image, moves []command.Move) command.MoveDecision
 }
 
+// maxCreatedPartitions bounds the work of a request, in which four bytes stand for any number of partitions.
+const maxCreatedPartitions = 100_000
+
 // createTopics serves CreateTopics v2–v7: −1 partitions or replicas mean the broker's defaults (KIP-464), v5 answers
 // the settings (KIP-525), v7 the topic's id. The answer comes when this broker serves the topic.
 func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply {
@@ -50,6 +53,7 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 	for i := range request.Topics {
 		named[request.Topics[i].Topic]++
 	}
+	placed := 0
 	var create command.CreateTopics
 	var creating []int // where in the response each topic of the command stands
 	for i := range request.Topics {
@@ -63,7 +67,13 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 				"topic %q appears more than once in the request: %w", asked.Topic, kafka.InvalidRequest)))
 			continue
 		}
+		if placed >= maxCreatedPartitions {
+			resp.Topics = append(resp.Topics, createFailed(asked.Topic, fmt.Errorf(
+				"the request already creates %d partitions: create this topic in another: %w", placed, kafka.PolicyViolation)))
+			continue
+		}
 		topic, err := h.newTopic(c, img, asked)
+		placed += len(topic.Partitions)
 		if err == nil && !request.ValidateOnly {
 			err = mutate(ctx, len(topic.Partitions))
 		}

@@ -28,11 +28,12 @@ func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Re
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
+		some bool // the entry selects settings
 	}
 	resp, named := kmsg.NewPtrDescribeConfigsResponse(), repeats[resource]{}
 	for i := range request.Resources {
 		asked := &request.Resources[i]
-		if len(asked.ConfigNames) == 0 && named.tooMany(resource{asked.ResourceType, asked.ResourceName}) {
+		if named.tooMany(resource{asked.ResourceType, asked.ResourceName, len(asked.ConfigNames) > 0}) {
 			continue
 		}
 		answer := kmsg.NewDescribeConfigsResponseResource()
@@ -46,12 +47,16 @@ func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Re
 		if err == nil {
 			answer.ErrorMessage = new(string) // as Kafka says that nothing is wrong
 		}
+		if len(asked.ConfigNames) == 0 {
+			answer.Configs = slices.Grow(answer.Configs, len(entries))
+		}
 		for j := range entries {
 			if len(asked.ConfigNames) > 0 && !slices.Contains(asked.ConfigNames, entries[j].Name) {
 				continue
 			}
 			answer.Configs = append(answer.Configs, describedConfig(&entries[j], request))
 		}
+		named.described(answer.Configs)
 		resp.Resources = append(resp.Resources, answer)
 	}
 	return now(req, resp)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -25,22 +24,17 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDescribeGroupsResponse())
 	}
-	request.Groups = limitRepeats(request.Groups)
-	promised := make([]*promise, len(request.Groups))
-	for i, name := range request.Groups {
-		name = h.groupNamed(name)
-		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
-			promised[i] = kept(&kmsg.DescribeGroupsResponse{Groups: denied})
-			continue
-		}
-		promised[i] = h.options.Groups.Describe(name, request.Version)
-	}
+	names, promised := h.describeEach(c, request.Groups,
+		func(name string) *promise { return h.options.Groups.Describe(name, request.Version) },
+		func(err error) kmsg.Response {
+			rejected := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
+			return &kmsg.DescribeGroupsResponse{Groups: rejected}
+		})
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrDescribeGroupsResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.DescribeGroupsResponse).Groups[0]
-			described.Group = request.Groups[i] // as the client compares it
+			described.Group = names[i] // as the client compares it
 			validText(&described.ProtocolType, &described.Protocol)
 			for j := range described.Members {
 				member := &described.Members[j]

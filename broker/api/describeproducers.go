@@ -26,6 +26,7 @@ func (h *Handlers) describeProducers(_ context.Context, req *wire.Request) wire.
 				continue
 			}
 			topic.Partitions = append(topic.Partitions, h.producersOf(h.caller(req), topic.Topic, partition))
+			named.described(&topic.Partitions[len(topic.Partitions)-1])
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}

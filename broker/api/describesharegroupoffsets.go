@@ -45,6 +45,7 @@ func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Reques
 		if stored.err == nil {
 			described.Topics = h.describeShareTopics(h.caller(req), stored, asked.Topics, lags)
 		}
+		named.described(described.Topics)
 		response.Groups = append(response.Groups, described)
 	}
 	if request.Version == 0 {

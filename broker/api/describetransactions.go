@@ -25,8 +25,13 @@ func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wi
 	c := h.caller(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrDescribeTransactionsResponse()
-		for _, id := range limitRepeats(request.TransactionalIDs) {
+		var named repeats[string]
+		for _, id := range request.TransactionalIDs {
+			if named.tooMany(id) {
+				continue
+			}
 			described, err := h.visibleTransaction(ctx, c, h.transactionNamed(ctx, id))
+			named.described(described)
 			resp.TransactionStates = append(resp.TransactionStates, describedTransaction(id, described, err))
 		}
 		return resp

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -92,7 +91,7 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	params := replica.FetchParams{
 		Session:   call.resolve(),
-		MaxWait:   withinLogin(req.Conn, time.Duration(call.request.MaxWaitMillis)*time.Millisecond),
+		MaxWait:   pollWait(req, call.request.MaxWaitMillis),
 		MinBytes:  int(call.request.MinBytes),
 		MaxBytes:  min(int(call.request.MaxBytes), h.options.FetchMaxBytes),
 		Isolation: replica.Isolation(call.request.IsolationLevel),

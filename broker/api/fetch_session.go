@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // The epochs of a fetch session that are not counts (KIP-227).
@@ -65,6 +66,9 @@ type sessionKey struct {
 	partition int32
 }
 
+// entryBytes estimates the memory of a partition in a session.
+func (k sessionKey) entryBytes() int64 { return 400 + int64(len(k.topic)) }
+
 // sessionEntry is a partition of a session, and what its client was last told.
 type sessionEntry struct {
 	subscription   replica.Subscription
@@ -97,6 +101,9 @@ type fetchSession struct {
 	// isolation of the last request; where the next one has another, each partition must be looked at again.
 	isolation int8
 	rights    fetchRights
+	bytes     int64 // of entries
+	account   memory.Account
+	closed    bool
 
 	fetched replica.Session // has a lock of its own, but is changed under this one
 }
@@ -155,6 +162,7 @@ func (s *fetchSession) update(request *kmsg.FetchRequest) {
 			if entry, known := s.entries[key]; known {
 				s.fetched.Forget(&entry.subscription)
 				delete(s.entries, key)
+				s.bytes -= key.entryBytes()
 			}
 		}
 	}
@@ -173,15 +181,18 @@ func (s *fetchSession) put(wanted fetchPartition) {
 		entry = &sessionEntry{highWatermark: untold, logStartOffset: untold}
 		entry.subscription.Owner = entry
 		s.entries[key] = entry
+		s.bytes += key.entryBytes()
 	}
 	entry.wanted = wanted
 	s.fetched.Want(&entry.subscription, wanted.fetch(nil, nil))
 }
 
 // close lets go of the partitions. The session is in no cache any more.
-func (s *fetchSession) close() {
+func (s *fetchSession) close(ledger *memory.Ledger) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.closed = true
+	ledger.Set(&s.account, "", 0)
 	s.fetched.Close()
 	for _, entry := range s.entries {
 		s.fetched.Forget(&entry.subscription)
@@ -207,9 +218,10 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 	}
 }
 
-// sessionCache holds the fetch sessions of all clients, up to a number of slots.
+// sessionCache holds the fetch sessions of all clients, up to a number of slots and of bytes.
 type sessionCache struct {
-	slots int
+	slots  int
+	memory *memory.Ledger // may be nil
 
 	mu        sync.Mutex // guards the fields below; taken before a session's own
 	sessions  map[int32]*fetchSession
@@ -243,18 +255,43 @@ func (c *sessionCache) begin(owner string, request *kmsg.FetchRequest, wanted []
 	if !ok || session.owner != owner {
 		return nil, wanted, kafka.FetchSessionIDNotFound
 	}
+	err := c.advance(session, request)
+	if errors.Is(err, memory.ErrFull) { // the client continues with a full request
+		c.remove(owner, session.id)
+		err = kafka.FetchSessionIDNotFound
+	}
+	if err != nil {
+		return nil, wanted, err
+	}
+	return session, wanted, nil
+}
+
+// advance applies an incremental request.
+func (c *sessionCache) advance(session *fetchSession, request *kmsg.FetchRequest) error {
 	session.mu.Lock()
 	defer session.mu.Unlock()
 	switch {
 	case session.byID != (request.Version >= fetchTopicIDsFrom):
-		return nil, wanted, kafka.FetchSessionTopicIDError
+		return kafka.FetchSessionTopicIDError
 	case session.epoch != request.SessionEpoch:
-		return nil, wanted, kafka.InvalidFetchSessionEpoch
+		return kafka.InvalidFetchSessionEpoch
 	}
 	session.epoch = nextSessionEpoch(session.epoch)
 	session.lastUsed = time.Now()
 	session.update(request)
-	return session, wanted, nil
+	return c.charge(session, true)
+}
+
+// charge counts the memory of a consumer's session, if there is room. The caller has the session to itself.
+func (c *sessionCache) charge(s *fetchSession, established bool) error {
+	if s.replicates || s.closed {
+		return nil
+	}
+	err := c.memory.Admit(s.owner, s.bytes-s.account.Bytes(), established)
+	if err == nil {
+		c.memory.Set(&s.account, s.owner, s.bytes)
+	}
+	return err
 }
 
 const fetchSessionsFrom = 7
@@ -287,6 +324,11 @@ func (c *sessionCache) create(owner string, request *kmsg.FetchRequest) *fetchSe
 		c.followers++
 	} else if len(c.sessions)-c.followers >= c.slots && !c.evict(len(session.entries), now) {
 		return nil
+	}
+	for c.charge(session, false) != nil {
+		if !c.evict(0, now) { // only idle sessions
+			return nil
+		}
 	}
 	session.id = c.freeID()
 	c.sessions[session.id] = session
@@ -368,7 +410,7 @@ func (c *sessionCache) end(session *fetchSession) {
 	if session.replicates {
 		c.followers--
 	}
-	session.close()
+	session.close(c.memory)
 }
 
 // Len is the number of sessions.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -30,10 +31,7 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	}
 	c := h.caller(req)
 	img, asked, stale := h.options.Metadata.Image(), fetchedGroups(request), false
-	named := repeats[string]{}
-	asked = slices.DeleteFunc(asked, func(one kmsg.OffsetFetchRequestGroup) bool {
-		return one.Topics == nil && named.tooMany(one.Group)
-	})
+	limitRepeatedPartitions(asked)
 	if slices.ContainsFunc(asked, func(one kmsg.OffsetFetchRequestGroup) bool { return mayLackTopics(img, &one) }) {
 		req.Conn.BeforeWait()
 		stale = h.options.Metadata.CatchUp(req.Conn.Context) != nil
@@ -42,25 +40,27 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	if len(asked) == 0 {
 		return now(req, kmsg.NewPtrOffsetFetchResponse())
 	}
-	promised := make([]*promise, len(asked))
-	unknown := make([][]kmsg.OffsetFetchResponseGroupTopic, len(asked))
-	for i := range asked {
-		name := h.groupNamed(asked[i].Group)
-		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.OffsetFetchResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
-			promised[i] = kept(&kmsg.OffsetFetchResponse{Groups: denied})
+	var unknown [][]kmsg.OffsetFetchResponseGroupTopic
+	answers, all := h.newGroupAnswers(), asked
+	asked = asked[:0]
+	for _, one := range all {
+		if one.Topics == nil && answers.tooMany(one.Group) {
 			continue
 		}
-		unknown[i] = resolveFetched(c, img, &asked[i], request.Version >= offsetTopicIDsFrom)
-		if stale && asked[i].Topics != nil && mayLackTopics(img, &asked[i]) || awaitsSource(img, &asked[i]) {
-			promised[i] = kept(group.FetchRefused(name, kafka.CoordinatorLoadInProgress))
+		asked, unknown = append(asked, one), append(unknown, nil)
+		one.Group = h.groupNamed(one.Group)
+		if err := cmp.Or(c.need(access.Describe, acl.Group(one.Group)), answers.full()); err != nil {
+			answers.add(kept(group.FetchRefused(one.Group, kafka.CodeOf(err))))
 			continue
 		}
-		wanted := asked[i]
-		wanted.Group = name
-		promised[i] = h.options.Groups.Fetch(&wanted, request.RequireStable)
+		unknown[len(unknown)-1] = resolveFetched(c, img, &one, request.Version >= offsetTopicIDsFrom)
+		if stale && one.Topics != nil && mayLackTopics(img, &one) || awaitsSource(img, &one) {
+			answers.add(kept(group.FetchRefused(one.Group, kafka.CoordinatorLoadInProgress)))
+			continue
+		}
+		answers.add(h.options.Groups.Fetch(&one, request.RequireStable))
 	}
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitAll(req, answers.promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrOffsetFetchResponse()
 		for i, body := range bodies {
 			one := body.(*kmsg.OffsetFetchResponse).Groups[0]
@@ -83,6 +83,25 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 		}
 		return resp
 	})
+}
+
+// limitRepeatedPartitions removes the repetitions that the response omits. Each would copy an offset's metadata.
+func limitRepeatedPartitions(groups []kmsg.OffsetFetchRequestGroup) {
+	const metadataBytes = 4 << 10 // the default of offset.metadata.max.bytes
+	type offset struct {
+		group string
+		at    sessionKey
+	}
+	var named repeats[offset]
+	for _, one := range groups {
+		for i := range one.Topics {
+			topic := &one.Topics[i]
+			topic.Partitions = slices.DeleteFunc(slices.Clone(topic.Partitions), func(partition int32) bool {
+				defer named.assume(metadataBytes)
+				return named.tooMany(offset{one.Group, sessionKey{topic.Topic, topic.TopicID, partition}})
+			})
+		}
+	}
 }
 
 // mayLackTopics reports whether newer metadata could change the response. A topic can appear together with offsets,

@@ -125,7 +125,7 @@ func copyChunk(dst []byte, chunk wire.Chunk) error {
 func (o *OnBehalf) dispatch(ctx context.Context, req *wire.Request) wire.Reply {
 	client := o.handlers.quotasOf(req)
 	if client == nil || req.Key != wire.KeyProduce {
-		return o.handlers.Dispatch(ctx, req)
+		return o.handlers.admit(ctx, req, nil) // the caller's listener holds the reservation
 	}
 	wait := client.AdmitProduce(len(req.Body), time.Now())
 	if wait == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // The values of acks.
@@ -201,7 +202,7 @@ func (c *produceCall) writable(topics *wire.ProduceTopics, partition int32) (*re
 	case c.caller.unchecked():
 		return p, err
 	case err != nil:
-		return nil, c.caller.needAbsent(access.Write, string(topics.Name()), topics.ID(), err)
+		return nil, c.caller.needAbsent(access.Write, string(lookupName(topics)), topics.ID(), err)
 	}
 	if err := c.caller.needOften(access.Write, acl.Topic(p.TopicPartition().Topic)); err != nil {
 		return nil, err
@@ -211,9 +212,14 @@ func (c *produceCall) writable(topics *wire.ProduceTopics, partition int32) (*re
 
 func (c *produceCall) look(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
 	if topics.Name() != nil {
-		return c.handlers.options.Replicas.PartitionOf(topics.Name(), partition)
+		return c.handlers.options.Replicas.PartitionOf(lookupName(topics), partition)
 	}
 	return c.handlers.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: topics.ID(), Partition: partition})
+}
+
+// lookupName cuts a name that is too long for any topic, because a failed look-up copies it for each partition.
+func lookupName(topics *wire.ProduceTopics) []byte {
+	return topics.Name()[:min(len(topics.Name()), image.MaxTopicNameLength+1)]
 }
 
 // fail answers one partition with an error and the records to blame.

@@ -21,6 +21,14 @@ func refused(req *wire.Request, request kmsg.Request, err error) wire.Reply {
 
 // refusal puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
 func refusal(request kmsg.Request, err error) kmsg.Response {
+	if response := refuseEntries(request, err); response != nil {
+		return response
+	}
+	return refuseWhole(request, err)
+}
+
+// refuseEntries is refusal for the APIs that have an error for each entry.
+func refuseEntries(request kmsg.Request, err error) kmsg.Response {
 	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{
 		refuseResources, refusePartitions, refuseAccess, refuseShareGroups,
 	} {
@@ -28,6 +36,11 @@ func refusal(request kmsg.Request, err error) kmsg.Response {
 			return response
 		}
 	}
+	return nil
+}
+
+// refuseWhole is refusal for the APIs that have one error for the request.
+func refuseWhole(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	response := request.ResponseKind()
 	fields := reflect.ValueOf(response).Elem() // kmsg has no interface for them, but names them alike
@@ -70,6 +83,15 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 		return response
 	case *kmsg.StreamsGroupDescribeRequest:
 		return refuseStreamsGroups(request, err)
+	case *kmsg.DescribeConfigsRequest:
+		response := kmsg.NewPtrDescribeConfigsResponse()
+		for i := range request.Resources {
+			response.Resources = append(response.Resources, kmsg.DescribeConfigsResponseResource{
+				ResourceType: request.Resources[i].ResourceType, ResourceName: request.Resources[i].ResourceName,
+				ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return response
 	case *kmsg.AlterConfigsRequest:
 		response := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {

@@ -1,22 +1,29 @@
 package api
 
-import "slices"
+import (
+	"fmt"
 
-// maxRepeats is how many repeated names of one request the response describes again. Kafka has no limit, so a few bytes
-// of a request can copy a whole group each.
-const maxRepeats = 1000
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
+)
 
-// repeats counts the entries of a request that name a resource again.
+// A response describes the repeated names of its request again, up to a number and a size. Kafka has no limit, so a few
+// bytes of a request can copy a whole group each.
+const maxRepeats, maxRepeatedBytes = 1000, 1 << 20
+
+// repeats limits the entries of a response that describe a resource again.
 type repeats[K comparable] struct {
 	seen  map[K]bool
+	again bool // the latest entry is a repetition
 	count int
+	bytes int64
 }
 
 // tooMany counts one more entry, and reports whether the response omits it.
 func (r *repeats[K]) tooMany(key K) bool {
-	if r.seen[key] {
+	if r.again = r.seen[key]; r.again {
 		r.count++
-		return r.count > maxRepeats
+		return r.count > maxRepeats || r.bytes > maxRepeatedBytes
 	}
 	if r.seen == nil {
 		r.seen = map[K]bool{}
@@ -25,7 +32,59 @@ func (r *repeats[K]) tooMany(key K) bool {
 	return false
 }
 
-// limitRepeats removes the names that the response omits.
-func limitRepeats(names []string) []string {
-	return slices.DeleteFunc(names, new(repeats[string]).tooMany)
+// described counts the size of the entry that tooMany has just allowed.
+func (r *repeats[K]) described(entry any) {
+	if r.again {
+		r.assume(memory.SizeOf(entry))
+	}
+}
+
+// assume is described for an entry that is not known yet.
+func (r *repeats[K]) assume(bytes int64) {
+	if r.again {
+		r.bytes, r.again = r.bytes+bytes, false
+	}
+}
+
+// errResponseFull makes clients ask again for the groups that a response had no room for.
+var errResponseFull = fmt.Errorf("the response has reached its size limit; ask for this group again: %w",
+	kafka.CoordinatorLoadInProgress)
+
+// groupAnswers collects what the coordinator says of the groups of one request, within the limits of a response.
+type groupAnswers struct {
+	repeats[string]
+	promised []*promise
+	room     int64
+}
+
+func (h *Handlers) newGroupAnswers() *groupAnswers {
+	return &groupAnswers{room: h.options.Memory.MaxRequest() / 8}
+}
+
+// full counts the latest answer, and returns errResponseFull if there is no room for another. It is called once before
+// each group, so that a request for a single group measures nothing.
+func (g *groupAnswers) full() error {
+	const unknownBytes = 64 << 10 // of an answer that waits for a commit
+	if len(g.promised) > 0 && g.room > 0 {
+		select {
+		case <-g.promised[len(g.promised)-1].Done():
+			g.room -= memory.SizeOf(g.promised[len(g.promised)-1].Value())
+		default:
+			g.room -= unknownBytes
+		}
+	}
+	if g.room <= 0 {
+		return errResponseFull
+	}
+	return nil
+}
+
+func (g *groupAnswers) add(answer *promise) {
+	g.promised = append(g.promised, answer)
+	select {
+	case <-answer.Done():
+		g.described(answer.Value())
+	default:
+		g.assume(maxRepeatedBytes / 2)
+	}
 }

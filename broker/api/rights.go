@@ -76,11 +76,7 @@ func (h *Handlers) guarded(routes map[int16]route) map[int16]route {
 			if denied == nil {
 				return handle(ctx, req)
 			}
-			request, err := decode(req, kmsg.RequestForKey(req.Key))
-			if err != nil {
-				return malformed(err)
-			}
-			return refused(req, request, denied)
+			return rejectEntries(denied)(ctx, req)
 		}
 	}
 	return routes

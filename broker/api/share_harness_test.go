@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/sharestate"
@@ -24,6 +25,7 @@ import (
 
 // shareCluster is the rest of a cluster as the leader of share partitions sees it, with one group.
 type shareCluster struct {
+	ledger *memory.Ledger
 	rpc.Brokers
 	letters rpc.Handler
 
@@ -111,7 +113,7 @@ func (n *testNode) startShares(c *shareCluster) {
 	}
 	letters.Serve()
 	shares := share.New(share.Options{
-		Logger: slog.New(slog.DiscardHandler), Replicas: n.replicas, Coordinator: c.coordinate, DeadLetters: letters,
+		Logger: slog.New(slog.DiscardHandler), Replicas: n.replicas, Coordinator: c.coordinate, DeadLetters: letters, Memory: c.ledger,
 		Settings: func(string) (rules settings.Delivery) { c.with(func() { rules = c.rules }); return rules },
 		CatchUp:  n.meta.CatchUp, MaxSessions: 5, WriteTimeout: 5 * time.Second, RemoteFetchMaxWait: aSecond, Now: time.Now,
 	})

@@ -48,7 +48,7 @@ func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
 func (h *Handlers) shareFetchRequest(req *wire.Request, request *kmsg.ShareFetchRequest) (share.Request, error) {
 	const batchOptimized, recordLimit = 0, 1
 	asked := share.Request{Epoch: request.ShareSessionEpoch, Renews: request.IsRenewAck, Fetch: &share.Fetch{
-		MaxWait:  withinLogin(req.Conn, time.Duration(request.MaxWaitMillis)*time.Millisecond),
+		MaxWait:  pollWait(req, request.MaxWaitMillis),
 		MinBytes: int(request.MinBytes), MaxBytes: min(max(int(request.MaxBytes), 0), h.options.FetchMaxBytes),
 		MaxRecords: int64(request.MaxRecords), BatchSize: int64(request.BatchSize),
 		Exact: request.ShareAcquireMode == recordLimit,

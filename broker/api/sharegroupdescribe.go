@@ -19,16 +19,9 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 	if len(request.GroupIDs) == 0 {
 		return now(req, kmsg.NewPtrShareGroupDescribeResponse())
 	}
-	request.GroupIDs = limitRepeats(request.GroupIDs)
-	c, promised := h.caller(req), make([]*promise, len(request.GroupIDs))
-	for i, name := range request.GroupIDs {
-		name = h.groupNamed(name)
-		if err := c.need(access.Describe, acl.Group(name)); err != nil {
-			promised[i] = kept(shareDescribeRefused(err, name))
-			continue
-		}
-		promised[i] = h.options.Groups.ShareDescribe(name)
-	}
+	c := h.caller(req)
+	names, promised := h.describeEach(c, request.GroupIDs, h.options.Groups.ShareDescribe,
+		func(err error) kmsg.Response { return shareDescribeRefused(err, "") })
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		response := kmsg.NewPtrShareGroupDescribeResponse()
 		for i, body := range bodies {
@@ -40,7 +33,7 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
 				described.AuthorizedOperations = c.operations(allGroupOperations, acl.Group(described.GroupID))
 			}
-			described.GroupID = request.GroupIDs[i] // as the client compares it
+			described.GroupID = names[i] // as the client compares it
 			response.Groups = append(response.Groups, described)
 		}
 		return response
@@ -58,6 +51,7 @@ func showShareMembers(c caller, members []kmsg.ShareGroupDescribeResponseGroupMe
 		}
 		validText(&member.MemberID, &member.ClientID)
 		member.RackID = validOptional(member.RackID)
+		member.SubscribedTopicNames = c.visibleTopics(member.SubscribedTopicNames)
 		for j := range member.SubscribedTopicNames {
 			validText(&member.SubscribedTopicNames[j])
 		}

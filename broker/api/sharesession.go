@@ -38,6 +38,9 @@ func (h *Handlers) startShare(req *wire.Request, group, member *string, request 
 		h.catchUp(req.Conn)
 	}
 	request.Member = share.Member{Principal: req.Conn.Principal(), Group: *group, ID: *member}
+	if quotas := h.quotasOf(req); quotas != nil {
+		request.Quota = quotas
+	}
 	request.Find = func(id kafka.TopicIDPartition) (*replica.Partition, error) {
 		p, err := replicas.PartitionByID(id)
 		if err != nil {

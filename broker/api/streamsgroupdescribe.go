@@ -8,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/streamsinfo"
 )
@@ -25,18 +24,13 @@ func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wi
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrStreamsGroupDescribeResponse())
 	}
-	request.Groups = limitRepeats(request.Groups)
 	c, withStatus := h.caller(req), streamsinfo.WantsStatus(request)
-	promised := make([]*promise, len(request.Groups))
-	for i, name := range request.Groups {
-		name = h.groupNamed(name)
-		if c.need(access.Describe, acl.Group(name)) != nil {
-			denied := []kmsg.StreamsGroupDescribeResponseGroup{{ErrorCode: int16(kafka.GroupAuthorizationFailed)}}
-			promised[i] = kept(&kmsg.StreamsGroupDescribeResponse{Groups: denied})
-			continue
-		}
-		promised[i] = h.options.Groups.StreamsDescribe(name, withStatus)
-	}
+	names, promised := h.describeEach(c, request.Groups,
+		func(name string) *promise { return h.options.Groups.StreamsDescribe(name, withStatus) },
+		func(err error) kmsg.Response {
+			rejected := []kmsg.StreamsGroupDescribeResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
+			return &kmsg.StreamsGroupDescribeResponse{Groups: rejected}
+		})
 	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 		for i, body := range bodies {
@@ -45,7 +39,7 @@ func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wi
 				described = kmsg.NewStreamsGroupDescribeResponseGroup()
 				described.ErrorCode, described.ErrorMessage = fail(err)
 			}
-			described.Group, described.AuthorizedOperations = request.Groups[i], authorizedOperationsUnknown
+			described.Group, described.AuthorizedOperations = names[i], authorizedOperationsUnknown
 			for j := range described.Members {
 				m := &described.Members[j]
 				validText(&m.MemberID, &m.ClientID, &m.ProcessID)

@@ -17,6 +17,8 @@ const (
 	streamsTopicsTimeout = 3 * time.Second
 	// streamsTopicsVersion is a version of CreateTopics that the mutation quota rejects instead of delaying it.
 	streamsTopicsVersion = 7
+	// maxStreamsTopics bounds the work of a heartbeat, which reserves no memory for it. The next one continues.
+	maxStreamsTopics = 200
 )
 
 // createStreamsTopics creates internal topics as if the client had sent CreateTopics, so that its permissions and
@@ -25,7 +27,7 @@ func (h *Handlers) createStreamsTopics(client *wire.Conn, clientID string, topic
 	request := &kmsg.CreateTopicsRequest{
 		Version: streamsTopicsVersion, TimeoutMillis: int32(streamsTopicsTimeout.Milliseconds()),
 	}
-	for _, topic := range topics {
+	for _, topic := range topics[:min(len(topics), maxStreamsTopics)] {
 		wanted := kmsg.CreateTopicsRequestTopic{
 			Topic: topic.Topic, NumPartitions: topic.NumPartitions, ReplicationFactor: cmp.Or(topic.ReplicationFactor, -1),
 		}

@@ -34,6 +34,8 @@ type Options struct {
 	// Lost ends the coordinator's state in memory: who waits for others there is answered NOT_COORDINATOR, timers end.
 	// The shard is locked, and refuses to append already. What waits by Await is not Lost's business.
 	Lost func(*Shard)
+	// MaxStagedBytes bounds the memory for the keys of open transactions in one journal; 0 is no limit.
+	MaxStagedBytes int64
 }
 
 // Runtime keeps the shards of one internal topic: one for each partition of which this broker has a replica.

@@ -162,6 +162,9 @@ func (s *Shard) Append(producer *Producer, records ...Record) (end int64, err er
 	if err := s.err(); err != nil {
 		return 0, err
 	}
+	if limit := s.runtime.options.MaxStagedBytes; producer != nil && limit > 0 && s.view.staged.size() > limit {
+		return 0, fmt.Errorf("open transactions hold too many offsets: %w", kafka.CoordinatorNotAvailable)
+	}
 	end, err = s.journal.Append(producer, records)
 	if err != nil {
 		return 0, appendError(err)

@@ -10,12 +10,23 @@ type staged struct {
 	mu     sync.RWMutex // guards the fields below; a leaf
 	byKey  map[string]int
 	owners map[int64]map[string]bool // by producer id
+	bytes  int64                     // of the keys of all owners
+}
+
+// keyBytes estimates the memory of a staged key of some length.
+func keyBytes(length int) int64 { return 2 * int64(length+32) }
+
+func (s *staged) size() int64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.bytes
 }
 
 func (s *staged) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byKey, s.owners = map[string]int{}, map[int64]map[string]bool{}
+	s.bytes = 0
 }
 
 func (s *staged) add(producer int64, key []byte) {
@@ -29,6 +40,7 @@ func (s *staged) add(producer int64, key []byte) {
 	if !keys[string(key)] {
 		keys[string(key)] = true
 		s.byKey[string(key)]++
+		s.bytes += keyBytes(len(key))
 	}
 }
 
@@ -49,6 +61,7 @@ func (s *staged) remove(key []byte) {
 	if s.byKey[string(key)] == 0 {
 		return
 	}
+	s.bytes -= int64(s.byKey[string(key)]) * keyBytes(len(key))
 	delete(s.byKey, string(key))
 	for producer, keys := range s.owners {
 		delete(keys, string(key))
@@ -59,6 +72,7 @@ func (s *staged) remove(key []byte) {
 }
 
 func (s *staged) release(key string) {
+	s.bytes -= keyBytes(len(key))
 	if s.byKey[key]--; s.byKey[key] == 0 {
 		delete(s.byKey, key)
 	}

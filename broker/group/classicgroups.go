@@ -13,6 +13,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
+// maxProtocols bounds the assignors of a classic member, which are compared in pairs. Clients offer up to five.
+const maxProtocols = 100
+
 // Join serves JoinGroup, usually at the end of the rebalance that it makes. A member without an id makes the group that
 // does not exist; a group of the consumer protocol is made a classic one if it is empty, else it takes the member in.
 func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client) *Answer {
@@ -24,10 +27,17 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 	if request.Group == "" {
 		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
 	}
+	if len(request.Protocols) > maxProtocols {
+		return coordinator.Resolved(refuse(kafka.InvalidRequest))
+	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
 		if t.slot.isShare() {
 			return machine.Step{}, kafka.InconsistentGroupProtocol
 		}
+		if err := t.admit(request, client.Principal, request.MemberID == ""); err != nil {
+			return machine.Step{}, err
+		}
+		t.slot.footprint.changed += int64(len(client.ID)) // part of a new member's id
 		join := classic.Join{Waiter: t.waiter, Request: request, Client: client, NewID: kafka.NewUUID().String()}
 		switch group := t.slot.group.(type) {
 		case *classic.Group:
@@ -97,6 +107,9 @@ func (c *Coordinator) Sync(request *kmsg.SyncGroupRequest) *Answer {
 		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+		if err := t.admit(request, "", false); err != nil {
+			return machine.Step{}, err
+		}
 		group, consumers := t.classicOrNone()
 		if consumers != nil {
 			return consumers.Sync(t.now, t.waiter, request)

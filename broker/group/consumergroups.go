@@ -27,6 +27,9 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 		return coordinator.Resolved(refuse(err))
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+		if err := t.admit(request, client.Principal, request.MemberEpoch == 0); err != nil {
+			return machine.Step{}, err
+		}
 		h := consumer.Heartbeat{Waiter: t.waiter, Request: request, Client: client, NewID: kafka.NewUUID().String()}
 		if existing, ok := t.slot.group.(*consumer.Group); ok {
 			return existing.Heartbeat(t.now, h)

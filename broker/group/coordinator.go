@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/retry"
 )
 
@@ -27,6 +28,10 @@ type Answer = coordinator.Promise[kmsg.Response]
 // Options are what a Coordinator is made of.
 type Options struct {
 	Store coordinator.Store
+	// Memory bounds the groups in memory; nil: nothing does.
+	Memory *memory.Ledger
+	// MaxStagedBytes is that of coordinator.Options.
+	MaxStagedBytes int64
 	// StreamsSettings returns the current settings of a streams group.
 	StreamsSettings func(group string) streams.Settings
 	// Cluster tells of the topics that there are now, in metadata as new as the journals that are led, and of the
@@ -54,6 +59,7 @@ type Coordinator struct {
 	sweep   chan struct{} // a token when there is something in unswept
 	// sweeping is set while a journal may have offsets of deleted topics that are not saved. It changes under mu.
 	sweeping atomic.Bool
+	fullLog  limit.Log
 
 	mu      sync.Mutex           // a leaf; guards the fields below
 	unswept []*coordinator.Shard // those in which offsets of deleted topics have to be looked for
@@ -64,10 +70,10 @@ func New(options Options) *Coordinator {
 	if options.Now == nil {
 		options.Now = time.Now
 	}
-	c := &Coordinator{options: options, sweep: make(chan struct{}, 1)}
+	c := &Coordinator{options: options, sweep: make(chan struct{}, 1), fullLog: limit.Log{Lines: 1, Interval: time.Minute}}
 	runtime := coordinator.Options{
 		Topic: Topic, Store: options.Store, Logger: options.Logger, Registerer: options.Registerer,
-		Loaded: c.loaded, Lost: c.lost,
+		Loaded: c.loaded, Lost: c.lost, MaxStagedBytes: options.MaxStagedBytes,
 	}
 	if options.Recall != nil {
 		runtime.Recall, runtime.Placeholder = c.recall, placeholder()

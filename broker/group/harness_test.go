@@ -25,6 +25,7 @@ import (
 	"github.com/firnlog/firn/broker/group/share"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -210,6 +211,8 @@ type harness struct {
 	intervals   consumer.Intervals
 	log         io.Writer // nil for none
 	undo        Undo
+	ledger      *memory.Ledger
+	maxStaged   int64
 }
 
 func (h *harness) logger() *slog.Logger {
@@ -243,7 +246,7 @@ func (h *harness) setNewest(newest func() error) { h.newest.Store(&newest) }
 
 func (h *harness) start() {
 	h.coordinator = New(Options{
-		Store: h.store, Logger: h.logger(), Undo: h.undo, StreamsSettings: h.streamsSettings,
+		Store: h.store, Logger: h.logger(), Undo: h.undo, StreamsSettings: h.streamsSettings, Memory: h.ledger, MaxStagedBytes: h.maxStaged,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return &h.topics },
 			Intervals: func(string) consumer.Intervals { return h.intervals },

@@ -26,6 +26,7 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 		}
 		s, err := r.find(id)
 		if err != nil {
+			r.end()
 			return err
 		}
 		r.settle(s)

@@ -10,7 +10,7 @@ import (
 )
 
 // maxResting bounds each of the two generations of groups that rest in the memory of a shard. A group takes about 1 KB.
-const maxResting = 128
+const maxResting, maxRestingBytes = 128, 256 << 10
 
 // registry is what is kept in memory of one shard, under its lock: its groups as far as they have been asked for or
 // have members, and who waits for an answer.
@@ -22,6 +22,7 @@ type registry struct {
 	// those who commit from outside of a group the reads. When the young ones are too many they become the old ones,
 	// and the old ones, which nobody has asked for since, are let go.
 	resting, restingOld map[string]*slot
+	restingBytes        int64 // of the young ones
 
 	waiting    map[machine.Waiter]waiting
 	lastWaiter machine.Waiter
@@ -33,7 +34,8 @@ type registry struct {
 type slot struct {
 	id string
 	// group is nil if there is no such group, whatever the view may still hold of it.
-	group machine.Group
+	group     machine.Group
+	footprint footprint
 	// appended has the end of the batch for each key of an offset that was appended and that the view does not have yet.
 	appended map[string]int64
 	// asLoaded says that nothing has happened to the group since it was read from the view, where it has a record, but
@@ -98,14 +100,22 @@ func (r *registry) find(id string) (*slot, error) {
 
 // rest lets a group that has left its place wait in memory for whoever asks next.
 func (r *registry) rest(s *slot) {
-	if len(r.resting) >= maxResting {
-		r.resting, r.restingOld = map[string]*slot{}, r.resting
+	size := s.measure()
+	if size > maxRestingBytes {
+		return
 	}
+	if len(r.resting) >= maxResting || r.restingBytes+size > maxRestingBytes {
+		r.resting, r.restingOld, r.restingBytes = map[string]*slot{}, r.resting, 0
+	}
+	r.restingBytes += size
 	r.resting[s.id] = s
 }
 
 // awake takes a group out of those that rest; nil if it is not there.
 func (r *registry) awake(id string) *slot {
+	if s, young := r.resting[id]; young {
+		r.restingBytes -= s.footprint.size
+	}
 	for _, generation := range []map[string]*slot{r.resting, r.restingOld} {
 		if s, ok := generation[id]; ok {
 			delete(generation, id)
@@ -126,6 +136,7 @@ func (r *registry) end() {
 	r.lost = true
 	r.hurried.stop()
 	for _, s := range r.slots {
+		r.charge(s, 0)
 		if s.timer != nil {
 			s.timer.Stop()
 		}

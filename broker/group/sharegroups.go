@@ -95,6 +95,9 @@ func (c *Coordinator) ShareHeartbeat(request *kmsg.ShareGroupHeartbeatRequest, c
 		return coordinator.Resolved(refuse(err))
 	}
 	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
+		if err := t.admit(request, client.Principal, request.MemberEpoch == membership.JoinEpoch); err != nil {
+			return nil, err
+		}
 		group, err := t.shareGroup(request.MemberEpoch == membership.JoinEpoch)
 		if err != nil && t.slot.group == nil {
 			err = t.unknownMember(err)

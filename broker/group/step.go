@@ -82,6 +82,7 @@ func (r *registry) owe(replies []machine.Reply) []owed {
 
 func (r *registry) applied(s *slot, step machine.Step) {
 	s.asLoaded = s.asLoaded && len(step.Records) == 0
+	s.wrote(step.Records)
 	if step.Appended != nil {
 		step.Appended()
 	}
@@ -126,8 +127,10 @@ func (r *registry) settle(s *slot) {
 	if s.group != nil && !s.idle() {
 		s.asLoaded = false
 		r.arm(s)
+		r.charge(s, s.measure())
 	} else if s.inFlight == 0 && r.slots[s.id] == s {
 		delete(r.slots, s.id)
+		r.charge(s, 0)
 		if s.group != nil && s.asLoaded {
 			r.rest(s)
 		}
@@ -170,6 +173,7 @@ func (r *registry) tick(s *slot) {
 	var step machine.Step
 	if deadline, ok := s.group.NextDeadline(); ok && !now.Before(deadline) {
 		step = s.group.Tick(now)
+		s.footprint.changed += s.footprint.size / 16 // it may have shrunk without a record
 	}
 	r.carryOut(s, step)
 }

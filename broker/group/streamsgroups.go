@@ -41,6 +41,9 @@ func (c *Coordinator) StreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatReques
 		return coordinator.Resolved(refuse(err))
 	}
 	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+		if err := t.admit(request, client.Principal, request.MemberEpoch == membership.JoinEpoch); err != nil {
+			return machine.Step{}, err
+		}
 		if existing, ok := t.slot.group.(*streams.Group); ok {
 			return existing.Heartbeat(t.now, t.waiter, h)
 		}

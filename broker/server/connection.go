@@ -81,6 +81,7 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 		Context:  ctx,
 		Draining: s.draining,
 		SendHeld: func() { _ = c.sendUnsent() }, // a connection that fails is found out at its next use
+		Suspend:  c.suspend,
 		Queued:   func() bool { return c.afterProduce && c.owed.Load() > 0 },
 	}
 	c.metrics = s.metrics.listener(listenerName)
@@ -450,6 +451,7 @@ func (c *connection) logEnd(err error) {
 		malformed   *wire.MalformedError
 		unsupported *wire.UnsupportedVersionError
 		size        *frameSizeError
+		rejected    *wire.RejectedError
 	)
 	switch {
 	case errors.As(err, &malformed):
@@ -458,7 +460,7 @@ func (c *connection) logEnd(err error) {
 	case errors.As(err, &unsupported):
 		m.unsupportedVersion.Inc()
 		c.server.warn("closed connection", append(attributes, "client_id", c.clientID)...)
-	case errors.As(err, &size):
+	case errors.As(err, &size), errors.As(err, &rejected):
 		m.frameSize.Inc()
 		c.server.warn("closed connection", attributes...)
 	case errors.Is(err, errFrameTimeout), errors.Is(err, errIdle), errors.Is(err, errNotTaken), err == errLoginTimeout:

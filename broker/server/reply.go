@@ -12,6 +12,13 @@ var errNoAnswer = errors.New("the handler returned no response")
 // writer whose connection holds responses never waits, so that they are sent and their memory is released.
 const expectedAnswer = 1 << 20
 
+// suspend implements wire.Conn.Suspend.
+func (c *connection) suspend() (resume func()) {
+	c.info.BeforeWait()
+	c.server.answers.Adjust(-expectedAnswer)
+	return func() { c.server.answers.Adjust(expectedAnswer) }
+}
+
 // writeReplies is the connection's writer: it waits for each queued reply in turn and sends it. Replies that are ready
 // together are sent together.
 func (c *connection) writeReplies() {

@@ -22,6 +22,7 @@ type Request struct {
 	Forgotten  []kafka.TopicIDPartition
 	Renews     bool   // the acknowledgements may renew locks
 	Fetch      *Fetch // nil for ShareAcknowledge
+	Quota      Quota  // pays for the dead letters that the member causes; nil without one
 	// Find returns a partition if the client may read it. It is called again before records are acquired.
 	Find func(kafka.TopicIDPartition) (*replica.Partition, error)
 }
@@ -124,6 +125,7 @@ func (c *Call) acknowledge(it *item) (err error) {
 	case it.reopened:
 		return kafka.NotLeaderOrFollower
 	}
+	it.partition.billRejections(c.session.owner, it.acks, c.request.Quota)
 	it.stores, err = it.partition.acknowledge(c.session.owner, it.acks, &c.rules)
 	return err
 }
@@ -180,7 +182,7 @@ func (c *Call) LockDuration() time.Duration { return c.rules.LockDuration }
 
 // Results returns the partitions that the request named, and others with records or an error.
 func (c *Call) Results() []Result {
-	var results []Result
+	results := slices.Grow([]Result(nil), len(c.request.Partitions))
 	for i := range c.items {
 		if it := &c.items[i]; it.named || it.Err != nil || len(it.Acquired) > 0 {
 			results = append(results, it.Result)

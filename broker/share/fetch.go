@@ -212,6 +212,9 @@ func (c *Call) acquire(p *partition, read window.Read, records int64) window.Acq
 		Owner: c.session.owner, MaxRecords: records, BatchSize: c.request.Fetch.BatchSize, Exact: c.request.Fetch.Exact,
 		Now: c.manager.now(),
 	}, &c.rules)
+	if len(got.Ranges) > 0 && !p.writingLetters {
+		p.payer = c.request.Quota
+	}
 	if got.Skipped {
 		p.saveSoon()
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
@@ -99,12 +100,19 @@ func (p *partition) sendLetters(letters []window.Letter, rules *settings.Deliver
 		return nil
 	}
 	for err == nil && len(letters) > 0 {
+		var payer Quota
+		if payer, err = p.awaitQuota(); err != nil {
+			break
+		}
 		var batch record.Batch
 		if batch, err = p.buildLetters(letters, target, rules.CopyRecord); err != nil {
 			break
 		}
 		n := int(batch.Count())
 		if err = m.options.DeadLetters.Append(p.ctx, target.ID, batch); err == nil {
+			if payer != nil {
+				payer.Produced(len(batch), time.Now())
+			}
 			p.stats.noteLetters(n, nil)
 			finish(letters[:n])
 			letters = letters[n:]
@@ -148,7 +156,7 @@ func (p *partition) ensureKey(target Target, letter window.Letter, key, value []
 		value = []byte{}
 	}
 	source := p.queue.TopicPartition()
-	return fmt.Appendf(nil, "%s:%d:%d:%s", source.Topic, source.Partition, letter.Offset, p.group), value
+	return fmt.Appendf(nil, "%s:%d:%d:%s", source.Topic, source.Partition, letter.Offset, p.letterGroup), value
 }
 
 // letterHeaders also returns an upper bound of the letter's size without key and value.
@@ -164,7 +172,7 @@ func (p *partition) letterHeaders(letter window.Letter) (headers []record.Header
 		{Key: "__dlq.errors.topic", Value: []byte(source.Topic)},
 		{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(source.Partition), 10)},
 		{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, letter.Offset, 10)},
-		{Key: "__dlq.errors.group", Value: []byte(p.group)},
+		{Key: "__dlq.errors.group", Value: []byte(p.letterGroup)},
 		{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(letter.Count), 10)},
 		{Key: "__dlq.errors.message", Value: []byte(message)},
 	}

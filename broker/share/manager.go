@@ -14,10 +14,11 @@ import (
 	"github.com/firnlog/firn/broker/share/window"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Options are the dependencies and settings of a Manager. All fields are required.
+// Options are the dependencies and settings of a Manager. All fields but Memory are required.
 type Options struct {
 	Logger   *slog.Logger
 	Replicas *replica.Manager
@@ -25,6 +26,7 @@ type Options struct {
 	// kafka.GroupIDNotFound if the cluster has no groups yet.
 	Coordinator func(ctx context.Context, group string, request kmsg.Request) (kmsg.Response, error)
 	DeadLetters DeadLetters
+	Memory      *memory.Ledger // bounds the sessions
 	// Settings returns the current settings of a group. It takes no lock.
 	Settings func(group string) settings.Delivery
 	// CatchUp returns soon, and if possible once Settings has all acknowledged changes.

@@ -25,13 +25,14 @@ type round uint64
 
 // partition is one group's state in one partition, for one leader epoch and one state epoch.
 type partition struct {
-	manager  *Manager
-	group    string
-	queue    replica.Queue
-	stats    *stats
-	ctx      context.Context // ends when the partition is closed
-	cancel   context.CancelFunc
-	sessions int // guarded by the manager's mu
+	manager     *Manager
+	group       string
+	queue       replica.Queue
+	letterGroup string // the name of the group in dead letters
+	stats       *stats
+	ctx         context.Context // ends when the partition is closed
+	cancel      context.CancelFunc
+	sessions    int // guarded by the manager's mu
 
 	mu         sync.Mutex     // guards the fields below; never held during a read of the log
 	closed     error          // why it was closed
@@ -48,13 +49,14 @@ type partition struct {
 	history        [2]history // for new records, and for those that come again
 	writingLetters bool
 	lettersFailing failure
+	payer          Quota // of the member that last rejected records, or else acquired some; may be nil
 
 	timer   *time.Timer
 	timerAt time.Duration // 0 if it is not set
 }
 
 func newPartition(m *Manager, group string, queue replica.Queue) *partition {
-	p := &partition{manager: m, group: group, queue: queue, stats: m.groups.open(group)}
+	p := &partition{manager: m, group: group, letterGroup: shortGroup(group), queue: queue, stats: m.groups.open(group)}
 	p.ctx, p.cancel = context.WithCancel(m.ctx) //nolint:gosec,nolintlint // close cancels it
 	return p
 }

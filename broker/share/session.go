@@ -3,12 +3,14 @@ package share
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/share/window"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // The session epochs that open and close a session.
@@ -25,10 +27,11 @@ type Member struct{ Principal, Group, ID string }
 
 // session is a member's set of partitions on this broker. The manager's mu guards it.
 type session struct {
-	member Member
-	owner  window.Owner
-	epoch  int32 // of the next request
-	ended  bool
+	member  Member
+	owner   window.Owner
+	epoch   int32 // of the next request
+	ended   bool
+	account memory.Account
 
 	connection context.Context
 	unwatch    func() bool
@@ -47,6 +50,9 @@ type entry struct {
 // admit finds or opens the session of a request, and advances its epoch. The caller holds mu.
 func (m *Manager) admit(r *Request) (*session, error) {
 	s := m.sessions[r.Member]
+	if err := m.checkRoom(s, r); err != nil {
+		return nil, err
+	}
 	switch {
 	case r.Epoch == InitialEpoch && r.Fetch == nil:
 		return nil, fmt.Errorf("only ShareFetch can open a share session: %w", kafka.InvalidShareSessionEpoch)
@@ -59,6 +65,31 @@ func (m *Manager) admit(r *Request) (*session, error) {
 	}
 	s.epoch = s.epoch%math.MaxInt32 + 1
 	return s, nil
+}
+
+// sessionBytes estimates the memory of a session with that many partitions.
+func sessionBytes(member Member, partitions int) int64 {
+	return int64(1<<10 + len(member.Group) + 256*partitions)
+}
+
+// checkRoom rejects a fetch that opens or extends a session beyond the memory for sessions. The caller holds mu.
+func (m *Manager) checkRoom(s *session, r *Request) error {
+	if r.Fetch == nil || r.Epoch == FinalEpoch || s == nil && r.Epoch != InitialEpoch {
+		return nil
+	}
+	added := 0
+	for _, asked := range r.Partitions {
+		if s == nil || s.entries[asked.ID] == nil {
+			added++
+		}
+	}
+	if s != nil && added == 0 {
+		return nil
+	}
+	if err := m.options.Memory.Admit(r.Member.Principal, sessionBytes(r.Member, added), s != nil); err != nil {
+		return fmt.Errorf("share sessions cannot grow, because %w: %w", err, kafka.ShareSessionLimitReached)
+	}
+	return nil
 }
 
 // openSession opens a session, or restarts one whose member then keeps its records.
@@ -107,6 +138,7 @@ func (m *Manager) end(s *session, lost context.Context) { //nolint:revive // los
 	s.unwatch()
 	s.stopFetch()
 	delete(m.sessions, s.member)
+	m.options.Memory.Set(&s.account, "", 0)
 	var left []*partition
 	for _, e := range s.order {
 		left = e.detach(left)
@@ -205,6 +237,12 @@ func (m *Manager) prune(s *session, left []*partition) {
 		delete(s.entries, e.id)
 		return true
 	})
+	if cap(s.order) > 4*len(s.order)+64 { // neither a slice nor a map shrinks by itself
+		s.order, s.entries = append([]*entry(nil), s.order...), maps.Collect(maps.All(s.entries))
+	}
+	if !s.ended {
+		m.options.Memory.Set(&s.account, s.member.Principal, sessionBytes(s.member, len(s.order)))
+	}
 	m.mu.Unlock()
 	m.leave(s, left)
 }

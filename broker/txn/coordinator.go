@@ -11,6 +11,8 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // Config are the settings of the transactions of a broker.
@@ -28,6 +30,7 @@ type Options struct {
 	Registerer  prometheus.Registerer // nil registers nothing
 	ProducerIDs *ProducerIDs
 	Markers     Markers
+	Memory      *memory.Ledger // bounds the ids in memory; may be nil
 	Config      Config
 	Now         func() time.Time // the wall clock, for stored timestamps; nil: time.Now
 }
@@ -57,6 +60,7 @@ type Coordinator struct {
 	jobs    jobs
 	unused  unusedID
 	alarm   alarm
+	fullLog limit.Log
 }
 
 // New makes a coordinator that leads nothing yet.
@@ -65,6 +69,7 @@ func New(options Options) *Coordinator {
 		options.Now = time.Now
 	}
 	c := &Coordinator{options: options, metrics: newMetrics(options.Registerer)}
+	c.fullLog = limit.Log{Lines: 1, Interval: time.Minute}
 	c.jobs.ready = make(chan struct{}, 1)
 	c.unused.wanted = make(chan struct{}, 1)
 	c.unused.id = NoProducer.ID

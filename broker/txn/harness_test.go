@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -186,6 +187,7 @@ type broker struct {
 	ids     *ProducerIDs
 	config  Config
 	crash   func()
+	ledger  *memory.Ledger
 }
 
 // inBubble plays with a broker in fake time.
@@ -209,7 +211,7 @@ func inBubble(t *testing.T, play func(t *testing.T, b *broker)) {
 // start has the coordinator lead its journal in a new epoch.
 func (b *broker) start() {
 	b.Coordinator = New(Options{
-		Store: b.store, Logger: slog.New(slog.DiscardHandler), ProducerIDs: b.ids, Markers: b.markers, Config: b.config,
+		Store: b.store, Logger: slog.New(slog.DiscardHandler), ProducerIDs: b.ids, Markers: b.markers, Config: b.config, Memory: b.ledger,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

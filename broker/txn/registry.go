@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 )
 
 // registry is what is in memory of the transactional ids of one journal: those with a transaction, and those that were
@@ -25,6 +26,7 @@ type entry struct {
 	end       int64        // of its newest record in the journal; 0: it is as the view has it
 	committed atomic.Int64 // the end of its newest record that is committed
 	touched   time.Time
+	account   memory.Account
 	deadline  time.Time // of a transaction that is going on
 	parked    []*call   // until the markers are written
 }
@@ -33,7 +35,7 @@ type entry struct {
 func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 	r := &registry{Coordinator: c, shard: shard, ids: map[string]*entry{}}
 	shard.State = r
-	return shard.Scan(nil, func(key []byte, found coordinator.Entry) error {
+	err := shard.Scan(nil, func(key []byte, found coordinator.Entry) error {
 		id, t, err := decode(key, found.Value)
 		if err != nil {
 			c.options.Logger.Error("skipping a transactional id whose state cannot be read",
@@ -53,11 +55,17 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 		}
 		return nil
 	})
+	if err != nil {
+		lost(shard)
+	}
+	return err
 }
 
 // lost ends a shard's memory. The transactions go on at the next coordinator.
 func lost(shard *coordinator.Shard) {
-	for _, e := range shard.State.(*registry).ids {
+	r := shard.State.(*registry)
+	for _, e := range r.ids {
+		r.options.Memory.Set(&e.account, "", 0)
 		for _, cl := range e.parked {
 			cl.parked.Stop()
 			cl.fail(fmt.Errorf("this broker is no longer the coordinator of %q: %w", cl.id, kafka.NotCoordinator))
@@ -87,6 +95,7 @@ func (t Transaction) timeout() time.Duration { return time.Duration(t.TimeoutMs)
 func (r *registry) keep(id string, e *entry) *entry {
 	e.touched = time.Now()
 	r.ids[id] = e
+	r.options.Memory.Set(&e.account, "", sizeOf(id, e.Transaction))
 	return e
 }
 
@@ -119,6 +128,10 @@ func (r *registry) judge(cl *call) {
 	d := cl.event(e.Transaction)
 	switch {
 	case d.Write:
+		if err := r.admit(cl.id, e, d.Next); err != nil {
+			cl.fail(err)
+			return
+		}
 		r.write(cl.id, e, d.Next, func(err error) { cl.answer(d, err) })
 	case kafka.CodeOf(d.Err) == kafka.ConcurrentTransactions && e.State.prepared() && cl.parked == nil:
 		e.parked = append(e.parked, cl)

@@ -21,6 +21,18 @@ func (e *MalformedError) Error() string {
 	return fmt.Sprintf("malformed %s request (key %d, version %d): %s", name, e.Key, e.Version, e.What)
 }
 
+// RejectedError closes a connection because a request was rejected, and its response has no way to say so.
+type RejectedError struct {
+	Key int16
+	Err error
+}
+
+func (e *RejectedError) Error() string {
+	return fmt.Sprintf("rejected a %s request: %v", kmsg.NameForKey(e.Key), e.Err)
+}
+
+func (e *RejectedError) Unwrap() error { return e.Err }
+
 // BoundedDecode decodes the request's body. Before kmsg may allocate anything, every length and count is walked and
 // held against the bytes that are really there, and the memory the result will take against the size of the body.
 // into must be the type of the request's key. Its byte fields alias the body.

@@ -30,6 +30,8 @@ const (
 	// pass, so that each gets its error.
 	produceBytesPerPartition = 61
 	produceEmptyEntries      = 1000
+	// maxProduceEntries bounds the topics and partitions of a request, and with them its response.
+	maxProduceEntries = 100_000
 
 	noTopic = -1 // partitionCount before the first topic and between two
 )
@@ -59,8 +61,9 @@ func ParseProduce(version int16, body []byte) (ProduceView, error) {
 	if c.ok() && c.remaining() > 0 {
 		c.fail("unexpected bytes at the end")
 	}
-	if view.TopicCount+view.PartitionCount > produceEmptyEntries+2*len(body)/produceBytesPerPartition {
-		c.fail("more partitions than the request can hold record batches for")
+	if view.TopicCount+view.PartitionCount >
+		min(produceEmptyEntries+2*len(body)/produceBytesPerPartition, maxProduceEntries) {
+		c.fail("more partitions than the request can hold record batches for, or more than 100,000")
 	}
 	if !c.ok() {
 		return ProduceView{}, &MalformedError{Key: KeyProduce, Version: version, What: c.failure}

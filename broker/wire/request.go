@@ -21,8 +21,10 @@ type Request struct {
 	UnsupportedVersion bool
 	// FromFollower is set by the handler of a Fetch that another replica has sent, which is measured apart.
 	FromFollower bool
-	Conn         *Conn
-	ReceivedAt   time.Time
+	// Reserved says that the request holds memory of the node's budget until its response is encoded.
+	Reserved   bool
+	Conn       *Conn
+	ReceivedAt time.Time
 }
 
 // Conn is what handlers may know about the connection a request came on.
@@ -38,6 +40,9 @@ type Conn struct {
 	// SendHeld sends the answers that the server holds back until the next one is ready. A handler that waits calls
 	// BeforeWait. Nil: nothing is held back.
 	SendHeld func()
+	// Suspend is SendHeld for a handler that waits for other requests to finish: it also lends them the memory that the
+	// server has set aside for its response. It may be nil, and is not for Produce.
+	Suspend func() (resume func())
 	// Queued reports whether a response would have to wait for that of a Produce request just before it. Nil
 	// means never.
 	Queued func() bool

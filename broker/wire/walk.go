@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"bytes"
+	"fmt"
+)
 
 const (
 	// memoryPerByte is how many bytes decoding may allocate for each byte of a body, beyond memoryBase. Elements of two
@@ -8,6 +11,8 @@ const (
 	memoryPerByte = 7
 	// memoryBase is what any request may allocate, however short it is: thousands of topics with one-letter names pass.
 	memoryBase = 1 << 20
+	// memoryFloor has room for the largest topology of a streams group, however short its names are.
+	memoryFloor = 8 << 20
 )
 
 // bodyWalker walks a request body along its layout and adds up what decoding it will allocate.
@@ -17,12 +22,20 @@ type bodyWalker struct {
 	flexible bool
 	memory   int64
 	limit    int64 // of memory
+
+	size  Size
+	depth int   // of lists
+	names int64 // the weight of the strings in the enclosing structures
+}
+
+func decodeLimit(body []byte) int64 {
+	return max(memoryFloor, memoryBase+memoryPerByte*int64(len(body)))
 }
 
 // checkBody decides whether kmsg may decode the body: it must have the shape of its version, and decoding it must not
-// allocate more than memoryBase plus memoryPerByte times its length.
+// allocate more than decodeLimit.
 func checkBody(key, version int16, body []byte) error {
-	w := walkBody(key, version, body, memoryBase+memoryPerByte*int64(len(body)))
+	w := walkBody(key, version, body, decodeLimit(body))
 	if !w.ok() {
 		return &MalformedError{Key: key, Version: version, What: w.failure}
 	}
@@ -99,8 +112,21 @@ func (w *bodyWalker) walkNullableStructure(f *field) {
 }
 
 func (w *bodyWalker) walkString(null nullability) {
-	if length := len(w.string(w.flexible, null)); length > 0 {
-		w.charge(int64(length) + allocationUnit)
+	first := w.position == 0
+	text := w.string(w.flexible, null)
+	if first {
+		w.size.First = text
+	}
+	length := int64(len(text))
+	if length > 1 { // Go allocates nothing for a string of one byte
+		w.charge(length + allocationUnit)
+	}
+	if length > longName && w.depth < 2 {
+		length *= longNameFactor
+	}
+	w.names += length
+	if w.depth == 1 && bytes.Contains(text, []byte("\uFFFD")) {
+		w.size.Lossy++
 	}
 }
 
@@ -111,6 +137,17 @@ func (w *bodyWalker) walkArray(f *field, null nullability) {
 	}
 	// The allocator rounds large slices up to whole pages and small ones to size classes of at most an eighth.
 	w.charge(int64(count)*int64(f.elementMemory)*9/8 + allocationUnit)
+	if f.plain && f.elementMemory == sizeInt8 { // a list of bytes has no entries to serve
+		w.take(count)
+		return
+	}
+	if w.depth == 0 {
+		w.size.Outer += int64(count)
+	} else {
+		w.size.Inner += int64(count)
+	}
+	enclosing := w.names
+	w.depth++
 	for range count {
 		if f.plain {
 			w.walkField(&f.elements[0])
@@ -120,5 +157,7 @@ func (w *bodyWalker) walkArray(f *field, null nullability) {
 		if !w.ok() {
 			return
 		}
+		w.size.Names, w.names = w.size.Names+w.names, enclosing
 	}
+	w.depth--
 }

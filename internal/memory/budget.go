@@ -9,9 +9,19 @@ import (
 // look-ups never wait behind large requests.
 const Free = 1 << 20
 
+const (
+	// minRequest and minState keep a small budget from rejecting ordinary requests and groups.
+	minRequest, minState = 128 << 20, 64 << 20
+	// maxState stands for no limit, and keeps sums from overflowing.
+	maxState = 1 << 60
+)
+
 // Budget bounds the memory for work on requests. Kafka requests and unsent responses have pools of their own, so that
 // producers never wait for this one.
 type Budget struct {
+	// The ledgers bound what stays in memory between requests.
+	Groups, Transactions, FetchSessions, ShareSessions *Ledger
+
 	work      *Pool
 	oversized *Pool // the turn of the one reservation that may exceed a user's share
 
@@ -27,7 +37,23 @@ type share struct {
 
 // NewBudget returns a budget of that many bytes.
 func NewBudget(bytes int64) *Budget {
-	return &Budget{work: NewPool(bytes), oversized: NewPool(1), users: map[string]*share{}}
+	state := min(max(bytes, minState), maxState)
+	return &Budget{
+		Groups: NewLedger(state), Transactions: NewLedger(state / 2),
+		FetchSessions: NewLedger(state / 2), ShareSessions: NewLedger(state / 2),
+		work: NewPool(bytes), oversized: NewPool(1), users: map[string]*share{},
+	}
+}
+
+// Size is the number of bytes that all reservations share.
+func (b *Budget) Size() int64 { return b.work.Limit() }
+
+// MaxRequest is the most memory that one request may need.
+func (b *Budget) MaxRequest() int64 {
+	if b == nil {
+		return minRequest
+	}
+	return max(b.Size(), minRequest)
 }
 
 // Reserve waits until a user may use that many bytes to read, decode or serve a request. It fails only if ctx ends.

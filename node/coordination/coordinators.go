@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/config"
@@ -35,6 +36,7 @@ type Options struct {
 	Sources    SourceCommits
 	Links      group.Links
 	Peers      Peers
+	Memory     *memory.Budget
 	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
 	Views      *state.Keyspace  // keeps what is read from the journals
 	// Intervals returns those of groups by an image, which may have altered them.
@@ -93,6 +95,7 @@ func New(options Options) *Coordinators {
 	c.groupIntervals.Store(c.intervalsAt(img))
 	c.Groups = group.New(group.Options{
 		Store: store{options.Views}, StreamsSettings: c.streamsSettings,
+		Memory: options.Memory.Groups, MaxStagedBytes: options.Memory.MaxRequest() / 16,
 		Cluster: consumer.Cluster{
 			Topics:    func() consumer.Topics { return c.topics.Load() },
 			Intervals: func(group string) consumer.Intervals { return c.groupIntervals.Load().of(group) },
@@ -108,7 +111,7 @@ func New(options Options) *Coordinators {
 		Logger: options.Logger, Registerer: options.Registerer, Config: options.Groups, Now: options.Now,
 	})
 	c.Transactions = txn.New(txn.Options{
-		Store:  store{options.Views},
+		Store: store{options.Views}, Memory: options.Memory.Transactions,
 		Logger: options.Logger, Registerer: options.Registerer,
 		ProducerIDs: options.ProducerIDs, Config: options.Transactions, Now: options.Now, Markers: c.markers,
 	})

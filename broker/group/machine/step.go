@@ -23,6 +23,8 @@ type Reply struct {
 type Client struct {
 	ID   string // client.id of the request's header
 	Host string // the peer's address, as Kafka writes it: "/127.0.0.1"
+	// Principal is the user whose share of memory a group counts against.
+	Principal string
 	// Sight keeps topics from the client's regular expressions; nil: it sees all.
 	Sight Sight
 }

@@ -1,0 +1,158 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/memory"
+)
+
+const (
+	// unmeasuredBytes is the size up to which no body is worth measuring.
+	unmeasuredBytes = 256
+	// reserveTimeout is the clients' default request.timeout.ms, after which nobody waits for the response.
+	reserveTimeout = 30 * time.Second
+	// reservedWait bounds a long poll that holds a reservation. It is the clients' default fetch.max.wait.ms.
+	reservedWait = 500 * time.Millisecond
+)
+
+var errNoMemory = fmt.Errorf("the broker has no memory for another large request; retry later: %w",
+	kafka.RequestTimedOut)
+
+// admit is the way of every request to its handler. Before a large one is decoded, it is authorized as far as possible,
+// checked against the limit, and its memory is reserved. Produce is never decoded, and the server counts its frame.
+func (h *Handlers) admit(ctx context.Context, req *wire.Request, budget *memory.Budget) wire.Reply {
+	if req.Key == wire.KeyProduce || len(req.Body) <= unmeasuredBytes {
+		return h.serve(ctx, req)
+	}
+	size, err := wire.Measure(req)
+	if err != nil {
+		return malformed(err)
+	}
+	cost, limit, handle := Cost(req, size), h.options.Memory.MaxRequest(), h.serve
+	if cost <= memory.Free {
+		return h.serve(ctx, req)
+	}
+	if err = h.authorizeEarly(req, size); err == nil && (cost > limit || size.Dense) {
+		err = fmt.Errorf("the request is too large to serve (%d entries, about %d MiB of memory): split it: %w",
+			size.Outer+size.Inner, cost>>20, kafka.InvalidRequest)
+	}
+	if err != nil {
+		reply := rejectWhole(req, err)
+		cost = rejectionPrice().of(size, len(req.Body))
+		if reply.Close == nil || cost > limit || size.Dense || refuseEntries(kmsg.RequestForKey(req.Key), err) == nil {
+			return reply
+		}
+		handle = rejectEntries(err)
+	}
+	if budget == nil || h.fromBroker(req) { // replication must not wait for clients
+		return handle(ctx, req)
+	}
+	return h.withReservation(ctx, req, cost, handle)
+}
+
+// authorizeEarly checks the permissions that concern a whole request. Handlers check those of its entries.
+func (h *Handlers) authorizeEarly(req *wire.Request, size wire.Size) error {
+	if needed := h.rights[req.Key]; !needed.open {
+		return needed.check(h.caller(req))
+	}
+	if priceOf(req.Key).member {
+		return h.caller(req).need(access.Read, acl.Group(string(size.First)))
+	}
+	return nil
+}
+
+func (h *Handlers) fromBroker(req *wire.Request) bool {
+	return strings.HasPrefix(req.ClientID, BrokerClientID) && h.caller(req).may(access.ClusterAction, acl.Cluster())
+}
+
+// withReservation holds a request's memory until its response is encoded. From then on the server counts it.
+func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost int64, handle route) wire.Reply {
+	release, err := h.reserve(req, cost)
+	if err != nil {
+		return rejectWhole(req, errNoMemory)
+	}
+	waits := false
+	defer func() { // also after a panic
+		if !waits {
+			release()
+		}
+	}()
+	req.Reserved = true
+	reply := handle(ctx, req)
+	finish, cancel := reply.Finish, reply.Cancel
+	if waits = finish != nil && !priceOf(req.Key).parks; !waits {
+		return reply
+	}
+	// The response may be queued behind one that waits for as long as the client likes.
+	expiry := time.AfterFunc(reserveTimeout/2, release)
+	reply.Finish = func() *wire.Response {
+		defer release()
+		defer expiry.Stop()
+		return finish()
+	}
+	reply.Cancel = func() {
+		defer release()
+		if expiry.Stop(); cancel != nil {
+			cancel()
+		}
+	}
+	return reply
+}
+
+// reserve waits for memory. The frames of waiting requests take at most half of the server's memory for requests, so
+// that producers do not wait behind them.
+func (h *Handlers) reserve(req *wire.Request, cost int64) (release func(), err error) {
+	frame, patience := int64(len(req.Body)), reserveTimeout
+	defer h.waitingBytes.Add(-frame)
+	if waiting := h.waitingBytes.Add(frame); waiting > frame && waiting > h.options.Memory.Size()/2 {
+		patience = 0
+	}
+	if req.Conn.Suspend != nil {
+		defer req.Conn.Suspend()()
+	}
+	ctx, cancel := context.WithTimeout(req.Conn.Context, patience)
+	defer cancel()
+	return h.options.Memory.Reserve(ctx, req.Conn.Principal(), cost)
+}
+
+// pollWait returns how long a fetch may wait for records.
+func pollWait(req *wire.Request, maxWaitMs int32) time.Duration {
+	wait := time.Duration(maxWaitMs) * time.Millisecond
+	if req.Reserved {
+		wait = min(wait, reservedWait)
+	}
+	return withinLogin(req.Conn, wait)
+}
+
+// rejectWhole rejects a request without decoding it. If the response's version has no error code of its own, the
+// connection is closed: an empty response would look like a success.
+func rejectWhole(req *wire.Request, err error) wire.Reply {
+	request := kmsg.RequestForKey(req.Key)
+	request.SetVersion(req.Version)
+	if failure := refuseWhole(request, err); failure != nil &&
+		!bytes.Equal(failure.AppendTo(nil), request.ResponseKind().AppendTo(nil)) {
+		return now(req, failure)
+	}
+	return wire.Reply{Close: &wire.RejectedError{Key: req.Key, Err: err}}
+}
+
+// rejectEntries returns a route that responds with an error for each entry.
+func rejectEntries(reason error) route {
+	return func(_ context.Context, req *wire.Request) wire.Reply {
+		request, err := decode(req, kmsg.RequestForKey(req.Key))
+		if err != nil {
+			return malformed(err)
+		}
+		return refused(req, request, reason)
+	}
+}

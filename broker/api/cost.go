@@ -1,0 +1,47 @@
+package api
+
+import "github.com/firnlog/firn/broker/wire"
+
+// price says how much memory the handler of an API needs for the parts of a request. integration/guards checks it.
+type price struct {
+	outer, inner int64 // for each entry of the outermost lists, and of the lists in them
+	name         int64 // for each byte of wire.Size.Names
+	lossy        int64 // for each name that makes the handler search all groups or transactions
+	// member says that the request starts with the id of a group on which it needs Read.
+	member bool
+	// parks says that the response waits for other clients. The coordinator counts what the request holds meanwhile.
+	parks bool
+}
+
+// priceOf returns the price of an API. One that is not listed pays the default.
+func priceOf(key int16) price {
+	p := price{outer: 1 << 10, inner: 512, name: 4}
+	switch key {
+	case wire.KeyJoinGroup, wire.KeySyncGroup:
+		p.member, p.parks = true, true
+	case wire.KeyConsumerGroupHeartbeat, wire.KeyShareGroupHeartbeat, wire.KeyStreamsGroupHeartbeat:
+		p = price{outer: 512, inner: 256, member: true}
+	case wire.KeyLeaveGroup, wire.KeyUpdateTopologyDescription:
+		p.member = true
+	case wire.KeyShareFetch, wire.KeyShareAcknowledge:
+		p = price{outer: 1 << 10, inner: 1 << 10, member: true}
+	case wire.KeyDescribeGroups, wire.KeyConsumerGroupDescribe, wire.KeyShareGroupDescribe, wire.KeyStreamsGroupDescribe,
+		wire.KeyOffsetFetch, wire.KeyDescribeShareGroupOffsets, wire.KeyDeleteGroups, wire.KeyDescribeTransactions:
+		p.outer, p.lossy = 2<<10, 256<<10
+	case wire.KeyDescribeConfigs, wire.KeyCreateTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs:
+		p.outer = 8 << 10 // all settings of a resource
+	}
+	return p
+}
+
+// of returns the memory that a request needs. Its content is copied into records and responses a few times.
+func (p price) of(size wire.Size, bodyBytes int) int64 {
+	return 2*size.Decoded + 4*int64(bodyBytes) + p.outer*size.Outer + p.inner*size.Inner + p.name*size.Names +
+		p.lossy*size.Lossy
+}
+
+// Cost returns the memory that is reserved for a request of some size.
+func Cost(req *wire.Request, size wire.Size) int64 { return priceOf(req.Key).of(size, len(req.Body)) }
+
+// rejectionPrice is the price of a response with the same error for each entry.
+func rejectionPrice() price { return price{outer: 1 << 10, inner: 1 << 10} }

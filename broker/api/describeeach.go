@@ -1,0 +1,36 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/internal/access"
+)
+
+// describeEach authorizes and describes groups of any type. It returns the names that the response has, and an answer
+// for each.
+func (h *Handlers) describeEach(c caller, names []string, describe func(group string) *promise,
+	reject func(error) kmsg.Response,
+) (described []string, promised []*promise) {
+	answers := h.newGroupAnswers()
+	for _, name := range names {
+		if answers.tooMany(name) {
+			continue
+		}
+		described, name = append(described, name), h.groupNamed(name)
+		if err := cmp.Or(c.need(access.Describe, acl.Group(name)), answers.full()); err != nil {
+			answers.add(kept(reject(err)))
+		} else {
+			answers.add(describe(name))
+		}
+	}
+	return described, answers.promised
+}
+
+// visibleTopics returns a copy of a subscription without the topics that the caller may not describe.
+func (c caller) visibleTopics(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !c.SeesTopic(name) })
+}

@@ -1,0 +1,33 @@
+package wire
+
+import "math"
+
+// Size describes how much work a request body asks for.
+type Size struct {
+	// Decoded is the memory that decoding allocates. Dense says that BoundedDecode rejects that much.
+	Decoded int64
+	Dense   bool
+	// Outer counts the entries of the outermost lists, and Inner those of the lists in them.
+	Outer, Inner int64
+	// Names sums, for each entry, the lengths of the names that it belongs to. A handler may copy a group's or topic's
+	// name into a key or an error message for each partition.
+	Names int64
+	// Lossy counts the strings in the outermost lists that contain U+FFFD.
+	Lossy int64
+	// First is the first string. It aliases the body.
+	First []byte
+}
+
+// A name that is longer than any topic's counts many times, because errors quote it with escapes. Strings in inner
+// lists are values, which may be long.
+const longName, longNameFactor = 255, 16
+
+// Measure walks the body of any API but Produce without allocating. The error is a *MalformedError.
+func Measure(req *Request) (Size, error) {
+	w := walkBody(req.Key, req.Version, req.Body, math.MaxInt64)
+	if !w.ok() {
+		return Size{}, &MalformedError{Key: req.Key, Version: req.Version, What: w.failure}
+	}
+	w.size.Decoded, w.size.Dense = w.memory, w.memory > decodeLimit(req.Body)
+	return w.size, nil
+}
