@@ -32,10 +32,11 @@ func (m *merger) members(known, fields Schema, depth int, reserved []string) Sch
 			schema[closest] = m.grow(schema[closest], field, depth)
 			used.identify(&schema[at], &field, &known[at])
 			schema[at].Origins = fields.neededOrigins(i, known[at].Origins)
+			schema[at].BytesOrText = schema[at].BytesOrText || field.BytesOrText
 		} else if len(field.Field) <= maxNameBytes && m.admit(&field, depth) {
 			field.Field = schema.unusedField(field.Field)
 			used.identify(&field, &fields[i], nil)
-			field.Origins, field.history = fields.neededOrigins(i, nil), nameHistory{}
+			field.Origins, field.history = fields.neededOrigins(i, nil), fieldHistory{}
 			schema = append(schema, field)
 		}
 	}

@@ -5,11 +5,18 @@ import "slices"
 // maxOrigins is the number of schema versions that a plan reads.
 const maxOrigins = 1000
 
-// nameHistory is what Unite learns about an Avro field from the order of the versions.
-type nameHistory struct {
+// fieldHistory is what Unite learns about a field from its versions. Only an Avro field has the names.
+type fieldHistory struct {
+	wasBytes, wasText bool
+
 	latest  string   // its name in the last version, if there were several
 	retired []string // its names before that: a later field with such a name is another field
 	reuses  bool     // it has a retired name of another field
+}
+
+func (h *fieldHistory) seeType(version *Column) {
+	kind := version.innermost().Type
+	h.wasBytes, h.wasText = h.wasBytes || kind == Binary, h.wasText || kind == String
 }
 
 // continueHistory sets the history of a field that is united from an older and a newer version.

@@ -51,14 +51,18 @@ func (s Schema) WithFields(export Schema) Schema {
 // mayConfuseBytes reports whether "other" may have both bytes and text for a column, given all those of its field. A
 // first column that has kept its type has taken its own values.
 func (c *Column) mayConfuseBytes(all []*Column) bool {
-	for i, column := range all {
-		own, other := c.innermost(), column.innermost()
-		if (i > 0 || other.Mixed) && c.Field != "" &&
-			(own.Type == String && other.Type == Binary || own.Type == Binary && (other.Type == String || other.Type == JSON)) {
-			return true
-		}
+	own := c.innermost().Type
+	if c.Field == "" || len(all) == 0 || own != String && own != Binary {
+		return false
 	}
-	return false
+	isOpposite := func(column *Column) bool {
+		other := column.innermost().Type
+		return other != own && (other == String || other == Binary || other == JSON && own == Binary)
+	}
+	if isOpposite(all[0]) && !all[0].innermost().Mixed {
+		return slices.ContainsFunc(all[1:], isOpposite)
+	}
+	return slices.ContainsFunc(all, func(column *Column) bool { return column.BytesOrText || isOpposite(column) })
 }
 
 func (c *Column) innermost() *Column {

@@ -81,6 +81,8 @@ type Column struct {
 	Owned bool `json:"owned,omitempty"`
 	// Mixed marks a column whose field has had several declared types. It takes each scalar that converts exactly.
 	Mixed bool `json:"mixed,omitempty"`
+	// BytesOrText marks a field that has been both, which look alike in "other".
+	BytesOrText bool `json:"bytes_or_text,omitempty"`
 	// Former is the column with another id and type that this one has replaced. Older files may still have it.
 	Former *Column `json:"former,omitempty"`
 
@@ -91,7 +93,7 @@ type Column struct {
 	// Origins identify an Avro field in each schema that has it. A column keeps them only if a name is not enough.
 	Origins []uint64 `json:"origins,omitempty"`
 
-	history nameHistory
+	history fieldHistory
 	doubt   doubt // in a Repair
 }
 

@@ -15,10 +15,13 @@ func Unite(older, newer Schema) Schema {
 	used := namesIn(older, newer)
 	for i, at := range older.match(newer) {
 		if field := newer[i]; at >= 0 {
+			older[at].history.seeType(&older[at])
+			older[at].history.seeType(&field)
 			both := uniteTypes(older[at], field)
 			used.identify(&both, &field, &older[at])
 			both.Field = both.names()[0]
 			both.continueHistory(&older[at], &field)
+			both.BytesOrText = both.history.wasBytes && both.history.wasText
 			older[at] = both
 		} else if len(older) < maxSourceFields {
 			used.identify(&field, &newer[i], nil)

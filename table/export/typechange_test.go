@@ -255,6 +255,18 @@ func TestADeclaredChangeOfTypeReachesTheColumn(t *testing.T) {
 	}
 }
 
+func TestARepairDoesNotTakeBytesForText(t *testing.T) {
+	w := newTableWorld(t, 1)
+	registry := w.useRegistry()
+	for i, value := range []any{1, []byte("ok"), "abcd"} {
+		w.request.Layout.TypeChanges = []string{TypesOther, TypesOther, TypesRewrite}[i]
+		w.add(0, registry.Avro("events-value", avroField([]string{`"int"`, `"bytes"`, `"string"`}[i]))(fields{"v": value}))
+		w.export()
+	}
+	w.checkColumn("v", `string: "1" - "abcd"`)
+	w.checkInOther(1)
+}
+
 func TestOnlyTheSchemaOfARecordTurnsAColumnIntoText(t *testing.T) {
 	w := newTableWorld(t, 1)
 	registry := w.useRegistry()

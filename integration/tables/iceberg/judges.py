@@ -166,6 +166,8 @@ def through_a_catalog():
 
     server.catalog.load_table("web.shop").delete("n = 2")  # it rewrites a data file and its manifest
     has_rows(add({"n": 4}), ["n"], [(1,), (3,), (4,)])
+    server.lose_responses = True
+    has_rows(add({"n": 4.5}), ["n", "renamed"], [(1, None), (3, "y"), (4, None), (4.5, None)])
 
 
 def examples(page):
