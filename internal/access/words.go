@@ -7,9 +7,10 @@ import (
 
 // ParseName finds one of some values by its name: describe-configs, DescribeConfigs and DESCRIBE_CONFIGS alike.
 func ParseName[T fmt.Stringer](word string, known []T) (value T, err error) {
-	bare, names := strings.NewReplacer("-", "", "_", ""), make([]string, len(known))
+	bare := func(text string) string { return strings.ReplaceAll(strings.ReplaceAll(text, "-", ""), "_", "") }
+	wanted, names := bare(word), make([]string, len(known))
 	for i, one := range known {
-		if names[i] = one.String(); strings.EqualFold(bare.Replace(word), bare.Replace(names[i])) {
+		if names[i] = one.String(); strings.EqualFold(wanted, bare(names[i])) {
 			return one, nil
 		}
 	}

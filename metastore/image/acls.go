@@ -102,7 +102,12 @@ func (i *Image) FindACLs(filter access.Filter) iter.Seq[access.ACL] {
 
 // eachCandidate visits the lists in which a filter may find something, by the index that the filter allows.
 func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, visit func([]access.ACL) bool) bool {
-	visitAll := func(rules Rules) bool { return rules.lists.each(visit) }
+	visitAll := func(rules Rules) bool {
+		if filter.Principal != nil {
+			return visit(rules.Of(KeyOf(*filter.Principal)))
+		}
+		return rules.lists.each(visit)
+	}
 	trees := &i.acls.byType[kind]
 	switch {
 	case filter.Name != nil:
