@@ -28,7 +28,11 @@ func priceOf(key int16) price {
 	case wire.KeyDescribeGroups, wire.KeyConsumerGroupDescribe, wire.KeyShareGroupDescribe, wire.KeyStreamsGroupDescribe,
 		wire.KeyOffsetFetch, wire.KeyDescribeShareGroupOffsets, wire.KeyDeleteGroups, wire.KeyDescribeTransactions:
 		p.outer, p.lossy = 2<<10, 256<<10
-	case wire.KeyDescribeConfigs, wire.KeyCreateTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs:
+	case wire.KeyFetch:
+		p.inner = 768 // with its place in a session
+	case wire.KeyCreateTopics:
+		p.outer = 16 << 10
+	case wire.KeyDescribeConfigs, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs:
 		p.outer = 8 << 10 // all settings of a resource
 	}
 	return p
