@@ -31,7 +31,7 @@ func IsNoChange(reason error) bool {
 	return errors.Is(reason, errNoRow) || errors.Is(reason, errNoEvent)
 }
 
-// openEnvelope reads a change event, which is valid JSON, and returns its row. That is nil unless the event sets one.
+// openEnvelope checks and reads a change event, and returns its row. That is nil unless the event sets one.
 func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 	if envelope[0] != '{' {
 		return nil, errNoEvent
@@ -41,7 +41,7 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 		n, _ := strconv.ParseInt(string(value), 10, 64)
 		e.Processed = max(e.Processed, n*int64(unit))
 	}
-	jsonscan.Members(envelope, func(name, value []byte) {
+	end := jsonscan.Members(envelope, func(name, value []byte) {
 		switch string(name) {
 		case `"op"`:
 			op = value
@@ -57,6 +57,9 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 			processed(value, time.Nanosecond)
 		}
 	})
+	if end != len(envelope) {
+		return nil, errNoEvent
+	}
 	if e.row = e.row.after(); e.row != nil && e.row.Type == "string" {
 		return nil, errTextAfter
 	}

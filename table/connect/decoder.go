@@ -66,6 +66,9 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	if err := d.decodeKey(); err != nil || record.Value == nil {
 		return e, err
 	}
+	if d.Debezium && d.decodeUsual(record.Value) {
+		return e, nil
+	}
 	s, payload, err := d.values.open(record.Value)
 	switch {
 	case errors.Is(err, errNoSchema) && !d.Schemas:
@@ -79,6 +82,29 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 		return nil, err
 	}
 	return d.decodePayload(s, payload)
+}
+
+// decodeUsual saves a pass over a change event that starts as Debezium writes it, with the last schema or without one.
+// If it reports false, the event is unchanged.
+func (d *Decoder) decodeUsual(value []byte) bool {
+	var s *Schema
+	if rest, same := bytes.CutPrefix(value, d.values.lead); same && len(d.values.lead) > 0 {
+		if value, same = bytes.CutSuffix(rest, []byte("}")); !same {
+			return false
+		}
+		s = d.values.last
+	} else if d.Schemas {
+		return false
+	}
+	if !bytes.HasPrefix(value, []byte(`{"before":`)) {
+		return false
+	}
+	before := d.event
+	_, err := d.decodePayload(s, value)
+	if err != nil {
+		d.event = before
+	}
+	return err == nil
 }
 
 func (d *Decoder) begin(record *columns.Record) *Event {

@@ -25,3 +25,17 @@ func TestAnOldKeyHasTheFormOfItsEventsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEventThatOnlyStartsAsUsualIsRejected(t *testing.T) {
+	const usual = `{"before":null,"after":{"a":1},"op":"c"}`
+	for _, valid := range []string{usual, `{"schema":null,"payload":` + usual + `}`} {
+		d := &Decoder{Debezium: true}
+		for end := 1; end <= len(valid)+1; end++ {
+			for _, text := range []string{valid, (valid + "}")[:end]} {
+				if _, err := d.Decode(&columns.Record{Value: []byte(text)}); (err == nil) != (text == valid) {
+					t.Errorf("%s: %v", text, err)
+				}
+			}
+		}
+	}
+}

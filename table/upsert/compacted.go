@@ -31,6 +31,9 @@ func (c *Changes) forgetHoles() {
 }
 
 func (c *Changes) holeBefore(p place) (end int64) {
+	if len(c.history.Holes)+len(c.holeEnds) == 0 {
+		return 0
+	}
 	if h := c.history.Holes[p.Partition]; h.End <= p.Offset && p.Offset < h.LogEnd {
 		end = h.End
 	}

@@ -77,6 +77,8 @@ func (m *merger) removeIfVanished(witnesses []place) error {
 // write adds a row to the table, and marks and counts those of some fields that lack their values.
 func (a *attempt) write(ctx context.Context, row []byte, fields []absent) error {
 	a.Rows++
-	a.Marked = countMarks(a.Marked, fields, 1)
-	return a.writer.add(ctx, a.mark(row, fields))
+	if len(fields) > 0 {
+		a.Marked, row = countMarks(a.Marked, fields, 1), a.mark(row, fields)
+	}
+	return a.writer.add(ctx, row)
 }
