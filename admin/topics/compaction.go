@@ -64,12 +64,15 @@ func (c Compaction) handle(r *http.Request, _ *call.Caller) (shown view.TopicCom
 
 // requestedPartitions returns the partitions that a request names, or all if it names none.
 func requestedPartitions(r *http.Request, topic *image.Topic) (partitions []int32, err error) {
+	named := map[int64]bool{}
 	for _, text := range r.URL.Query()["partition"] {
 		partition, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || partition < 0 || int(partition) >= len(topic.Partitions) {
 			return nil, call.Refuse(http.StatusBadRequest, "topic %s has no partition %q", topic.Name, text)
 		}
-		partitions = append(partitions, int32(partition))
+		if !named[partition] {
+			named[partition], partitions = true, append(partitions, int32(partition))
+		}
 	}
 	if partitions == nil {
 		for i := range topic.Partitions {

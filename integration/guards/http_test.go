@@ -1,0 +1,160 @@
+package guards
+
+import (
+	"encoding/base64"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// httpPatterns returns the routes of the HTTP listener. A test of package node keeps their reference complete.
+func httpPatterns(t *testing.T) (patterns []string) {
+	page, err := os.ReadFile("../../docs/reference/http-api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^`]*)` \\|").FindAllSubmatch(page, -1) {
+		patterns = append(patterns, string(match[1]))
+	}
+	return patterns
+}
+
+// httpRows are run in order. The node has no link, attachment or table, so their routes end after validation.
+func httpRows() []routeRow {
+	long, many := `"`+strings.Repeat("x", scaled(4_000_000))+`"`, func(element string) string { return numbered(element, scaled(49_000)) }
+	one := func(bodies ...string) []string { return bodies }
+	const acl, costly = `{"principal":"u@","operation":"READ","resource_type":"TOPIC","resource":"t"}`, `"(?:abcdefghijklmnopqrstuvwxyz){1000}"`
+	acls := one(`{"acls":[`+numbered(acl, scaled(10_000))+`]}`, `{"acls":[`+many(acl)+`]}`)
+	link, topics := one(`{"topics":`+costly+`}`, `{"topics":`+long+`}`), one(`{"topics":[`+many(`"t@"`)+`]}`)
+	settings, keys := `{`+many(`"setting.@":"1"`)+`}`, one(strings.ReplaceAll(many("key-@"), ",", "\n"))
+	const confirm, filter, topic = "confirm=private", "regex=true&value=(?:a?b){1000}|", "topic=private"
+	const job = 64 // MiB for a route that has the topic's segments read or written
+	return []routeRow{
+		{pattern: "GET /", stranger: 200},
+		{pattern: "GET /console/{file}", status: 404, stranger: 404},
+		{pattern: "GET /healthz", stranger: 200},
+		{pattern: "GET /readyz", repeat: "replicas=in-sync", stranger: 200},
+		{pattern: "GET /metrics"},
+		{pattern: "GET /debug/pprof/"},
+		{pattern: "GET /debug/pprof/profile", query: "seconds=1"},
+		{pattern: "GET /debug/pprof/symbol"},
+		{pattern: "GET /debug/pprof/trace", query: "seconds=0.01"},
+		{pattern: "GET /api/v1/session", stranger: 200},
+		{pattern: "POST /api/v1/session", bodies: one(`{"name":` + long + `}`), status: 400, stranger: 400},
+		{pattern: "DELETE /api/v1/session", stranger: 200},
+		{pattern: "POST /iceberg/v1/oauth/tokens", bodies: one(long), status: 400, stranger: 400},
+		{pattern: "POST /iceberg/", bodies: one(long), status: 403},
+		{pattern: "DELETE /iceberg/", status: 403},
+		{pattern: "GET /iceberg/v1/config", stranger: 200},
+		{pattern: "GET /iceberg/v1/namespaces", stranger: 200},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}", status: 404, stranger: 404},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables", status: 404, stranger: 404},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables/{table}", status: 404, stranger: 404},
+
+		{pattern: "POST /api/v1/acls", bodies: acls, allocates: 64},
+		{pattern: "GET /api/v1/acls", repeat: "principal=u1"},
+		{pattern: "GET /api/v1/acls/check", query: "principal=u1&operation=READ&resource_type=TOPIC&resource=t"},
+		{pattern: "DELETE /api/v1/acls", bodies: acls, allocates: 64},
+		{pattern: "GET /api/v1/denials"},
+		{pattern: "PUT /api/v1/quotas", bodies: one(`{"user":"u","key":"producer_byte_rate","value":1}`, `{"user":`+long+`,"key":"producer_byte_rate","value":1}`)},
+		{pattern: "GET /api/v1/quotas"},
+		{pattern: "PUT /api/v1/users/{name}", bodies: one(`{"password":`+long+`}`, `{"password":"p","mechanisms":[`+many(`"SCRAM-SHA-256"`)+`]}`)},
+		{pattern: "GET /api/v1/users"},
+		{pattern: "DELETE /api/v1/users/{name}", query: confirm},
+
+		{pattern: "POST /api/v1/attachments", bodies: one(`{"pattern":`+costly+`}`, `{"prefix":`+long+`}`), status: 400},
+		{pattern: "GET /api/v1/attachments"},
+		{pattern: "DELETE /api/v1/attachments/{cluster}", status: 400},
+		{pattern: "POST /api/v1/links/{name}", bodies: link, status: 400},
+		{pattern: "POST /api/v1/links/{name}/check", bodies: link, status: 400},
+		{pattern: "POST /api/v1/links/{name}/pause", bodies: topics, status: 404},
+		{pattern: "POST /api/v1/links/{name}/resume", bodies: topics, status: 404},
+		{pattern: "POST /api/v1/links/{name}/promote", bodies: topics, status: 404},
+		{pattern: "POST /api/v1/links/{name}/users", bodies: one(`{"credentials":[` + many(`{"user":"u@"}`) + `]}`), status: 404},
+		{pattern: "GET /api/v1/links"},
+		{pattern: "GET /api/v1/links/{name}", status: 404},
+		{pattern: "DELETE /api/v1/links/{name}", status: 404},
+
+		{pattern: "POST /api/v1/topics", bodies: one(`{"name":"copy"}`, `{"name":"a","settings":`+settings+`}`, `{"name":`+long+`}`, `{"name":"a","partitions":2147483647}`)},
+		{pattern: "GET /api/v1/topics", stranger: 200},
+		{pattern: "GET /api/v1/topics/{topic}"},
+		{pattern: "GET /api/v1/topics/{topic}/acls"},
+		{pattern: "GET /api/v1/topics/{topic}/groups"},
+		{pattern: "GET /api/v1/topics/{topic}/loss"},
+		{pattern: "GET /api/v1/topics/{topic}/table", status: 404},
+		{pattern: "GET /api/v1/topics/{topic}/settings"},
+		{pattern: "PATCH /api/v1/topics/{topic}/settings", bodies: one(`{"reset":["retention.ms"]}`, `{"set":`+settings+`}`, `{"reset":[`+many(`"retention.ms"`)+`]}`)},
+		{pattern: "POST /api/v1/topics/{topic}/partitions", bodies: one(`{"total":21}`, `{"total":2147483647}`)},
+
+		{pattern: "POST /api/v1/messages/{topic}", bodies: one(`{"key":"k","headers":[`+many(`{"key":"h@"}`)+`]}`, `{"key":"k","value":`+long+`}`)},
+		{pattern: "GET /api/v1/messages/{topic}", query: filter, repeat: "partition=0", allocates: 24},
+		{pattern: "GET /api/v1/messages/{topic}/download", query: filter, repeat: "partition=0", allocates: 32, returns: 6},
+		{pattern: "GET /api/v1/messages/{topic}/{partition}/{offset}", allocates: 8, returns: 1},
+		{pattern: "GET /api/v1/messages/{topic}/{partition}/{offset}/{field}", returns: 1},
+		{pattern: "POST /api/v1/messages/{topic}/replay", query: filter, repeat: "header=h", bodies: one(`{"to":"copy"}`, `{"to":"copy","range":`+long+`}`), allocates: 32},
+		{pattern: "GET /api/v1/schemas", stranger: 200},
+		{pattern: "GET /api/v1/schemas/{subject}", repeat: "compare=1"},
+
+		{pattern: "POST /api/v1/groups/{group}/reset", bodies: one(`{"partitions":[`+numbered(plannedOffset, 19)+`]}`, `{"partitions":[`+many(strings.Replace(plannedOffset, "@", "0", 1))+`]}`)},
+		{pattern: "GET /api/v1/groups/{group}/reset", query: "to=start", repeat: topic},
+		{pattern: "GET /api/v1/groups", stranger: 200},
+		{pattern: "GET /api/v1/groups/{group}"},
+		{pattern: "DELETE /api/v1/groups/{group}/offsets", query: "topic=private:0", repeat: "topic=private:0"},
+		{pattern: "DELETE /api/v1/groups/{group}", query: confirm},
+
+		{pattern: "GET /api/v1/health"},
+		{pattern: "GET /api/v1/overview"},
+		{pattern: "GET /api/v1/history"},
+		{pattern: "GET /api/v1/history/{topic}", repeat: "retention.ms=1"},
+		{pattern: "POST /api/v1/history/{topic}/seal", allocates: job},
+		{pattern: "GET /api/v1/tier"},
+		{pattern: "GET /api/v1/tier/{topic}"},
+		{pattern: "POST /api/v1/tier/{topic}/drop", query: "dry_run=true", status: 409},
+		{pattern: "GET /api/v1/garbage"},
+		{pattern: "POST /api/v1/garbage"},
+		{pattern: "GET /api/v1/restore", repeat: topic},
+		{pattern: "POST /api/v1/pins", query: "formats=packed", bodies: one(`{"topic":"private"}`, `{"topic":"private","partitions":[`+many(`{"partition":0}`)+`]}`)},
+		{pattern: "GET /api/v1/pins"},
+		{pattern: "POST /api/v1/pins/{id}", status: 404, stranger: 404},
+		{pattern: "DELETE /api/v1/pins/{id}", status: 404, stranger: 404},
+		{pattern: "GET /api/v1/compaction/{topic}"},
+		{pattern: "POST /api/v1/compaction/{topic}", repeat: "partition=0", allocates: job},
+		{pattern: "POST /api/v1/verify", query: "depth=listing", repeat: topic, allocates: job},
+		{pattern: "GET /api/v1/verify"},
+		{pattern: "DELETE /api/v1/verify"},
+		{pattern: "GET /api/v1/pack/{topic}/estimate", allocates: job},
+		{pattern: "POST /api/v1/pack/{topic}", allocates: job},
+		{pattern: "GET /api/v1/pack/{topic}"},
+		{pattern: "DELETE /api/v1/pack/{topic}", allocates: job},
+		{pattern: "POST /api/v1/erasures/dry-run/{topic}", bodies: keys, allocates: job},
+		{pattern: "POST /api/v1/erasures/topics/{topic}", bodies: keys, allocates: job},
+		{pattern: "GET /api/v1/erasures"},
+		{pattern: "GET /api/v1/erasures/{id}", status: 404},
+
+		{pattern: "POST /api/v1/undo/records/{topic}", bodies: one(`{"settings":` + settings + `}`), status: 404},
+		{pattern: "DELETE /api/v1/topics/{topic}", query: confirm},
+		{pattern: "GET /api/v1/undo", stranger: 200},
+		{pattern: "POST /api/v1/undo/topics/{topic}", bodies: one(`{"as":` + long + `}`), status: 400},
+		{pattern: "POST /api/v1/undo/drop/{topic}", bodies: one(`{"topic_id":` + long + `}`), status: 404},
+	}
+}
+
+const plannedOffset = `{"topic":"private","partition":@,"committed":"-1","offset":"0"}`
+
+func TestNoHTTPRequestCostsMoreThanItsBound(t *testing.T) {
+	node := startNode(t, "firn.object.store=file://"+t.TempDir(), "firn.http.pprof=true", "firn.http.metrics.auth=true")
+	api := endpoint(node.HTTPAddr())
+	c := connect(t, node, admin)
+	c.startCoordinators(t)
+	api.must(t, "POST /api/v1/topics", `{"name":"private","partitions":20,"settings":{"cleanup.policy":"compact"}}`)
+	c.must(t, &kmsg.OffsetCommitRequest{Version: 8, Group: private, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: private, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 19}}},
+	}})
+	endpoint(node.RegistryAddr()).must(t, "POST /subjects/private/versions", schemaBody("PROTOBUF", `syntax="proto3"; message M { repeated M m = 1; }`))
+	expanding := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x00\x01\x00" + strings.Repeat("\x0a\x00", 200_000)))
+	api.must(t, "POST /api/v1/messages/private", `{"partition":0,"key":"a","value_encoding":"base64","value":"`+expanding+`"}`)
+	api.checkRoutes(t, httpPatterns(t), httpRows(), strings.NewReplacer("{partition}", "0", "{offset}", "0", "{field}", "value", "{cluster}", strings.Repeat("1", 32), "{id}", strings.Repeat("1", 32)))
+}
