@@ -76,7 +76,10 @@ var imports = []importRow{
 		may:      "broker/record broker/registry broker/replica metastore/command metastore/controller metastore/image",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
-	{packages: "admin/registry", may: "admin/call admin/view broker/auth/acl broker/registry metastore/image", never: pebbleAndRaft + " os"},
+	{
+		packages: "admin/registry", may: "admin/call admin/view broker/auth/acl broker/registry metastore/image",
+		testsMay: "table/export", never: pebbleAndRaft + " os",
+	},
 	{packages: "admin/metrics", may: "broker/group broker/replica metastore/image", never: pebbleAndRaft + " net os"},
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{

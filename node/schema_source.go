@@ -20,7 +20,7 @@ func schemaStores(b *base.Base, own *schemas.Service) *adminregistry.Stores {
 }
 
 // namedRegistry returns the registry of firn.console.schema.registry.url, or nil.
-func namedRegistry(b *base.Base, via network.Network) schema.Source {
+func namedRegistry(b *base.Base, via network.Network) *schema.Client {
 	if named := b.Config.Messages.Registry; len(named.URLs) > 0 {
 		return schema.NewClient(via, named, schema.Access{LoginAdvice: "check firn.console.schema.registry.user.info"})
 	}
@@ -33,7 +33,7 @@ func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.
 	return func(table tables.Table) schema.Source {
 		switch {
 		case named != nil && !table.SourceSchemas:
-			return named
+			return named.ForTopic(table.Topic)
 		case table.Source.IsZero():
 			return stores.Source(b.Meta.Image().DefaultSchemas(), table.Topic)
 		}

@@ -81,7 +81,8 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 }
 
 func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limit int) viewer {
-	v := viewer{registry: s.Registry, budget: c, schemas: !topic.Internal, format: format, limit: limit}
+	v := viewer{budget: c, schemas: !topic.Internal, format: format, limit: limit}
+	v.registry = s.Registry.ForTopic(topic.Name)
 	if s.OwnRegistry != nil && (s.Registry == nil || s.Image().HasSourceSchemas(topic.Name)) {
 		v.registry, v.mayRead = s.OwnRegistry(c, topic.Name)
 	} else if !c.May(access.Alter, acl.Cluster()) {

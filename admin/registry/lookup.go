@@ -22,12 +22,15 @@ func (r *Reader) byID(ctx context.Context, l registry.Lookup) (*registry.Version
 }
 
 // cached is resolve without the leader. It returns nil unless the result is certain.
-func (r *Reader) cached(l registry.Lookup) []*registry.Version {
+func (r *Reader) cached(l registry.Lookup) []*registry.Version { return r.loaded(l, r.linked()) }
+
+// loaded is cached for a caller that knows whether a link may still copy contexts.
+func (r *Reader) loaded(l registry.Lookup, copying bool) []*registry.Version {
 	state := r.store.Cached()
 	if state == nil {
 		return nil
 	}
-	if match, err := state.Resolve(l); err == nil && match.Final {
+	if match, err := state.Resolve(l); err == nil && match.Final && !(copying && match.Provisional) {
 		return r.readableFirst(state, match.Versions)
 	}
 	return nil
@@ -50,6 +53,12 @@ func (r *Reader) resolve(ctx context.Context, l registry.Lookup) ([]*registry.Ve
 	if r.linked() && r.cached(l) == nil {
 		incomplete = r.store.AwaitSource(ctx)
 	}
+	copying := !errors.Is(incomplete, registry.ErrSourceUnknown)
+	if !copying { // a standby serves what it has while its source is down
+		if versions := r.loaded(l, false); versions != nil {
+			return versions, nil
+		}
+	}
 	return query(ctx, r, func(state *registry.State) ([]*registry.Version, error) {
 		match, err := state.Resolve(l)
 		// Only an import fills a gap in the ids, which is no reason to fail for as long as the source is down.
@@ -57,7 +66,7 @@ func (r *Reader) resolve(ctx context.Context, l registry.Lookup) ([]*registry.Ve
 		switch {
 		case err != nil:
 			return nil, err
-		case !match.Final && incomplete != nil && !(inGap && errors.Is(incomplete, registry.ErrSourceUnknown)):
+		case incomplete != nil && (!match.Final && (copying || !inGap) || match.Provisional && copying):
 			return nil, registry.Errorf(registry.StoreError, "Schema %s may not be copied yet: %v.", l, incomplete)
 		case len(match.Versions) == 0:
 			if err := r.checkUploaded(state, l.ID); err != nil {

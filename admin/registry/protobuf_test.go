@@ -187,8 +187,9 @@ func TestRandomProtobufFilesConvertBetweenTextAndDescriptor(t *testing.T) {
 				for _, same := range []string{form, served, serialized} {
 					exchange(t, api, "POST", "/subjects/s", same)
 				}
-				for _, other := range []string{text, serialize(file), serialize(compiled)} {
-					exchange(t, api, "POST", "/subjects/s?normalize=true", other)
+				expectLookup(t, api, text, g.indexes, indexes)
+				for _, other := range []*descriptor{file, compiled} {
+					expectLookup(t, api, serialize(other), descriptorIndexes(map[string][]int{}, "p", nil, other.MessageType), indexes)
 				}
 				if again := exchange(t, api, "POST", "/subjects/s/versions"+query, served); again.ID != 1 {
 					t.Fatalf("seed %d%s: the served text gets a new id:\n%s", seed, query, served)
@@ -197,6 +198,20 @@ func TestRandomProtobufFilesConvertBetweenTextAndDescriptor(t *testing.T) {
 			}
 		}
 	}
+}
+
+// expectLookup requires that a schema is found unless one of its indexes selects another message in the stored one.
+func expectLookup(t *testing.T, api *API, text string, written, stored map[string][]int) {
+	t.Helper()
+	lookup := step{"POST /subjects/s?normalize=true", body(text, protobufType), 200, `"id":1`}
+	for name, path := range written {
+		for other, same := range stored {
+			if other != name && slices.Equal(path, same) {
+				lookup.status, lookup.want = 404, "other indexes"
+			}
+		}
+	}
+	playOn(t, api.store, []step{lookup})
 }
 
 func expectIndexes(t *testing.T, text string, indexes map[string][]int) {

@@ -75,7 +75,22 @@ func (s source) Version(ctx context.Context, subject string, number int) (schema
 	if err != nil {
 		return schema.Stored{}, sourceError(err)
 	}
-	return storedOf(s.reader.Version(ctx, subjectname.Resolve("", subject), int32(number), deleted))
+	v, err := s.reader.Version(ctx, subjectname.Resolve("", subject), int32(number), deleted)
+	found, err := storedOf(v, err)
+	if err != nil {
+		return found, err
+	}
+	found.GUIDs = v.GUIDs()
+	err = s.reader.withState(ctx, func(state *registry.State) error {
+		own, name := subjectname.Split(v.Subject)
+		for _, in := range state.Contexts() {
+			if _, missing := state.Version(in+name, registry.Latest, true); missing == nil && in != own {
+				found.OtherSubjects = append(found.OtherSubjects, in+name)
+			}
+		}
+		return nil
+	})
+	return found, sourceError(err)
 }
 
 // IDs returns the number and the GUIDs of every version, so that an export need not look up ids that do not exist.

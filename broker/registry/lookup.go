@@ -26,6 +26,8 @@ type Match struct {
 	Versions []*Version // of one context, including soft-deleted ones; all decode a record alike
 	// Final is false if a record of _schemas that the state has yet to apply could be a better match.
 	Final bool
+	// Provisional is set if a context that a link has yet to copy could change even a Final match.
+	Provisional bool
 }
 
 // Resolve returns the versions that a record's id stands for. It fails if they have different schemas.
@@ -48,7 +50,21 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 		return Match{}, Errorf(AmbiguousID, "The id %s stands for different schemas in several subjects: add the "+
 			"parameter subject, or permanently delete the wrong version.", l)
 	}
-	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final}, nil
+	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
+}
+
+// provisional exempts a topic's own schema in a registry without contexts, so that it never depends on the source.
+func (s *State) provisional(l Lookup, best *Version) bool {
+	if _, name := subjectname.Split(l.Subject); l.GUID != "" || name != l.Subject || name+l.Topic == "" {
+		return false
+	}
+	return !l.owns(best) || l.Topic != "" && len(s.Contexts()) > 1
+}
+
+// owns reports whether a version is of the lookup's subject or topic, in any context.
+func (l Lookup) owns(v *Version) bool {
+	_, name := subjectname.Split(l.Subject)
+	return v.Subject[len(v.context):] == name || l.Topic != "" && subjectname.Topic(v.Subject) == l.Topic
 }
 
 // narrow returns the versions that fit a lookup best. They are sorted by context.
@@ -58,9 +74,7 @@ func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
 	if within := inContext(all, context); (named || name+l.Topic == "") && (l.GUID == "" || len(within) > 0) {
 		all, final = within, true
 	}
-	own := filter(all, func(v *Version) bool {
-		return v.Subject[len(v.context):] == name || l.Topic != "" && subjectname.Topic(v.Subject) == l.Topic
-	})
+	own := filter(all, l.owns)
 	contexts := s.Contexts()
 	switch {
 	case len(own) > 0 && l.Topic != "":
@@ -77,7 +91,19 @@ func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
 	contexts = slices.DeleteFunc(contexts, func(context string) bool {
 		return len(lookUp(s, s.subjects, context+l.Topic+"-key"))+len(lookUp(s, s.subjects, context+l.Topic+"-value")) == 0
 	})
-	return filter(all, func(v *Version) bool { return len(contexts) == 0 || slices.Contains(contexts, v.context) }), false
+	return preferContexts(all, contexts), false
+}
+
+// preferContexts returns the versions in a topic's contexts, unless they are all of other topics while another context
+// has one that any topic may use.
+func preferContexts(all []*Version, contexts []string) []*Version {
+	within := filter(all, func(v *Version) bool { return slices.Contains(contexts, v.context) })
+	general := func(v *Version) bool { return subjectname.Topic(v.Subject) == "" }
+	foreign := len(within) > 0 && !slices.ContainsFunc(within, general)
+	if len(contexts) == 0 || foreign && slices.ContainsFunc(all, general) {
+		return all
+	}
+	return within
 }
 
 func filter(versions []*Version, keep func(*Version) bool) (kept []*Version) {

@@ -210,7 +210,7 @@ func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*V
 	if err != nil {
 		return nil, err
 	}
-	for normalize = c.normalized; ; c.normalize() {
+	for ; ; c.normalize() {
 		if v := s.find(versions, c); v != nil {
 			return v, nil
 		}
@@ -220,7 +220,7 @@ func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*V
 			}
 		}
 		if c.normalized {
-			return s.findOtherForm(versions, c, normalize)
+			return s.findOtherForm(versions, c)
 		}
 	}
 }

@@ -67,9 +67,8 @@ func (s *State) Served(v *Version) string {
 }
 
 // findOtherForm returns the version that is the .proto file of a normalized candidate's descriptor, or the reverse. The
-// two number their nested messages differently. If that could select a wrong one, the client must have asked for
-// normalization, as with Confluent's registry.
-func (s *State) findOtherForm(versions []*Version, c *candidate, normalize bool) (*Version, error) {
+// two number their nested messages differently. It fails if that could select a wrong one.
+func (s *State) findOtherForm(versions []*Version, c *candidate) (*Version, error) {
 	notFound := Errorf(SchemaNotFound, "Schema not found")
 	if c.Type != format.Protobuf {
 		return nil, notFound
@@ -82,11 +81,12 @@ func (s *State) findOtherForm(versions []*Version, c *candidate, normalize bool)
 		if sums := s.printedOf(v); sums == nil || sums.unindexed != wanted {
 			continue
 		}
-		if stored, err := s.Parse(&v.Schema); err == nil && (normalize || !stored.Protobuf().Confuses(c.parsed.Protobuf())) {
+		if stored, err := s.Parse(&v.Schema); err == nil && !stored.Protobuf().Confuses(c.parsed.Protobuf()) {
 			return v, nil
 		}
 		notFound = Errorf(SchemaNotFound, "Schema not found: version %d has the same messages, but other indexes for those "+
-			"that are nested after a map. Register this schema, or set normalize if no record has such a type.", v.Number)
+			"that are nested after a map. Register this schema, or set use.latest.version if no record has such a type.",
+			v.Number)
 	}
 	return nil, notFound
 }

@@ -70,17 +70,17 @@ type Client struct {
 	config Config
 	access Access
 	topic  string
-	first  atomic.Int32 // the index of the URL that responded last
+	first  *atomic.Int32 // the index of the URL that responded last
 }
 
 // NewClient returns a client without connecting.
 func NewClient(via network.Network, config Config, access Access) *Client {
-	return &Client{via: via, config: config, access: access}
+	return &Client{via: via, config: config, access: access, first: new(atomic.Int32)}
 }
 
 // ForTopic returns a client for the schemas of a topic's records.
 func (c *Client) ForTopic(topic string) *Client {
-	return &Client{via: c.via, config: c.config, access: c.access, topic: topic}
+	return &Client{via: c.via, config: c.config, access: c.access, topic: topic, first: c.first}
 }
 
 // ResponseError is an error response of a registry.

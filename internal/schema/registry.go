@@ -59,6 +59,8 @@ type Registry struct {
 	restEnds     time.Time
 	subjects     map[ID]knownSubjects
 	subjectBytes int
+	topic        string
+	ofTopic      *Registry
 }
 
 // knownSchema is used after it expires only while the registry is unavailable.
@@ -79,6 +81,25 @@ func NewReversible(source Source) *Registry {
 	r := New(source)
 	r.reversible = true
 	return r
+}
+
+// ForTopic returns the decoder for a topic's records, because a remote registry selects the context by the topic. Only
+// the latest is kept, so that maxCacheBytes holds.
+func (r *Registry) ForTopic(topic string) *Registry {
+	if r == nil {
+		return nil
+	}
+	client, remote := r.source.(*Client)
+	if !remote {
+		return r
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ofTopic == nil || r.topic != topic {
+		r.topic, r.ofTopic = topic, New(client.ForTopic(topic))
+		r.ofTopic.reversible = r.reversible
+	}
+	return r.ofTopic
 }
 
 // Decode converts a key or value to JSON, which may alias it.

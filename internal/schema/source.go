@@ -44,6 +44,12 @@ type Stored struct {
 	Type       string      `json:"schemaType,omitempty"` // AVRO or empty, PROTOBUF, JSON
 	Text       string      `json:"schema"`
 	References []Reference `json:"references,omitempty"`
+
+	// Only Source.Version of the cluster's own registry sets the fields below.
+
+	GUIDs []string `json:"guids,omitempty"` // all that records may carry
+	// OtherSubjects have the name of Subject in other contexts.
+	OtherSubjects []string `json:"otherSubjects,omitempty"`
 }
 
 // Reference is a version that a schema uses under a name: an Avro type, a Protobuf import or the URL in a $ref.

@@ -100,27 +100,42 @@ func qualifiedKey(r *rewrite.Reader, row int64, key []byte, scratch *columns.Row
 // keySchema names a version of a topic's key schema.
 type keySchema struct {
 	headers []columns.Header // of a record that uses it
-	ids     []schema.ID      // its number, and any GUID
+	ids     []schema.ID      // its number, and any GUIDs
 }
 
+// keySchemas returns the versions of a topic's key subject in every context.
 func keySchemas(ctx context.Context, registry schema.Source, topic string) (versions []keySchema, _ error) {
-	subject := topic + "-key"
-	numbers, err := registry.Versions(ctx, subject)
-	if err != nil && !errors.Is(err, schema.ErrNotFound) {
-		return nil, err
-	}
-	for _, number := range numbers {
-		stored, err := registry.Version(ctx, subject, number)
-		if err != nil {
+	subjects := []string{topic + "-key"}
+	for i := 0; i < len(subjects); i++ {
+		numbers, err := registry.Versions(ctx, subjects[i])
+		if err != nil && !errors.Is(err, schema.ErrNotFound) {
 			return nil, err
 		}
-		ids := []schema.ID{{Number: stored.ID}}
-		if guid, err := schema.ParseID(stored.GUID); err == nil {
-			ids = append(ids, guid)
+		for _, number := range numbers {
+			stored, err := registry.Version(ctx, subjects[i], number)
+			if err != nil {
+				return nil, err
+			}
+			if len(versions) == 0 {
+				subjects = append(subjects, stored.OtherSubjects...)
+			}
+			versions = append(versions, keySchemaOf(stored))
 		}
-		// The last byte selects the first message of a Protobuf schema.
-		value := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(stored.ID)), 0)
-		versions = append(versions, keySchema{[]columns.Header{{Key: []byte(schema.KeyHeader), Value: value}}, ids})
 	}
 	return versions, nil
+}
+
+func keySchemaOf(stored schema.Stored) keySchema {
+	ids := []schema.ID{{Number: stored.ID}}
+	for _, text := range append([]string{stored.GUID}, stored.GUIDs...) {
+		if guid, err := schema.ParseID(text); err == nil && !slices.Contains(ids, guid) {
+			ids = append(ids, guid)
+		}
+	}
+	value := binary.BigEndian.AppendUint32([]byte{0}, uint32(stored.ID))
+	if len(stored.OtherSubjects) > 0 && len(ids) > 1 { // the number may be ambiguous
+		value = append([]byte{1}, ids[1].GUID[:]...)
+	}
+	// The last byte selects the first message of a Protobuf schema.
+	return keySchema{[]columns.Header{{Key: []byte(schema.KeyHeader), Value: append(value, 0)}}, ids}
 }
