@@ -26,7 +26,8 @@ func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequ
 	if err := consumer.CheckHeartbeat(request, settings.Assignors); err != nil {
 		return coordinator.Resolved(refuse(err))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	joining := c.joining(request.Group, request.MemberEpoch, request.SubscribedTopicNames)
+	return c.serveHeartbeat(request.Group, joining, refuse, func(t turn) (machine.Step, error) {
 		if err := t.admit(request, client.Principal, request.MemberEpoch == 0); err != nil {
 			return machine.Step{}, err
 		}

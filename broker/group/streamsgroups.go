@@ -40,7 +40,8 @@ func (c *Coordinator) StreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatReques
 	if err != nil {
 		return coordinator.Resolved(refuse(err))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	joining := c.joining(request.Group, request.MemberEpoch, sourceTopics(request))
+	return c.serveHeartbeat(request.Group, joining, refuse, func(t turn) (machine.Step, error) {
 		if err := t.admit(request, client.Principal, request.MemberEpoch == membership.JoinEpoch); err != nil {
 			return machine.Step{}, err
 		}

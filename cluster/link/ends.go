@@ -77,6 +77,7 @@ func (r *Report) Copied(topic image.Heading, partition int32, decided bool) int6
 	}
 	end := r.HighWatermark
 	if decided {
+		end -= r.Unchecked
 		for _, open := range r.Open {
 			end = min(end, open.FirstOffset)
 		}

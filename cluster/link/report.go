@@ -25,6 +25,8 @@ type Report struct {
 	// epoch, so none of them has a longer log.
 	Settled bool
 	Open    []OpenTransaction
+	// Unchecked offsets below HighWatermark were committed while Open was read, which may lack their transactions.
+	Unchecked int64
 
 	LastEpoch kafka.LeaderEpoch // of the last batch, or -1
 	Producers []int64           // that have written transactions

@@ -26,7 +26,7 @@ func TestLongLinkMovesStreamsAndAShareGroupWithTheirState(t *testing.T) {
 	m.serveTarget()
 	created, err := m.source.admin.CreateTopics(t.Context(), orderPartitions, 3, nil, "orders", "classic", "streams", "unmoved")
 	m.must(err, created.Error())
-	java(t, "128m", "kafka.admin.ConfigCommand", "--bootstrap-server", m.source.Kafka, "--alter", "--group", "workers",
+	java(t, "128m", "org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", m.source.Kafka, "--alter", "--group", "workers",
 		"--add-config", "share.auto.offset.reset=earliest").Output(t)
 
 	var mu sync.Mutex
@@ -61,16 +61,16 @@ func TestLongLinkMovesStreamsAndAShareGroupWithTheirState(t *testing.T) {
 	applications := []string{"classic=classic", "streams=streams", "workers=share"}
 	running := start(m.source, applications...)
 	order(m.source, 1, moved...)
-	m.link("create", "--from", m.source.Kafka, "--rate", "80KB").Output(t)
+	m.link("create", "--from", m.source.Kafka, "--rate", "64KB").Output(t) // the wait exceeds default.api.timeout.ms
 	m.link("status", "--wait").Output(t)
 	for round := 2; round <= 4; round++ {
 		order(m.source, round, moved...)
 	}
 	running.End()
 	running = start(m.target, applications...)
-	m.awaitStatus("both applications have joined, and wait for their changelogs", func(status view.Link) bool {
+	m.awaitStatus("the applications have started, and wait for their changelogs", func(status view.Link) bool {
 		return len(slices.DeleteFunc(status.Groups, func(g view.LinkGroup) bool {
-			return g.Active == view.LinkGroupAtSource || !slices.Contains(g.WaitsFor, g.Group+"-orders-changelog")
+			return g.Group == "classic" && g.Active == view.LinkGroupAtSource || !slices.Contains(g.WaitsFor, g.Group+"-orders-changelog")
 		})) == len(moved)
 	})
 	t.Log(m.link("status").Output(t), m.link("check").Output(t))

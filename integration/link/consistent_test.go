@@ -118,6 +118,30 @@ func TestAGroupWaitsForAChangelogThatIsNotLinkedYetOrPaused(t *testing.T) {
 	})
 }
 
+// Java's client would fail if it had to wait long for the offsets of assigned partitions.
+func TestAMemberOfTheConsumerProtocolJoinsOnlyOnceItCanGetItsOffsets(t *testing.T) {
+	run(t, func(w *world) {
+		w.MayEndWith("link_groups_on_both")
+		w.linkJob()
+		join := func() any {
+			request := kmsg.NewConsumerGroupHeartbeatRequest()
+			request.Group, request.MemberID, request.RebalanceTimeoutMillis = "job", "m", 30000
+			request.SubscribedTopicNames, request.Topics = []string{"orders"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+			response, err := request.RequestWith(w.Ctx(), w.target.Client().SeedBrokers()[0])
+			w.Must(err)
+			return kafka.Errno(response.ErrorCode)
+		}
+		release := w.withholdRecords()
+		w.processOrders("c d", 4)
+		w.Equal("while the copy is behind", join(), kafka.CoordinatorLoadInProgress)
+		release()
+		w.Eventually("afterwards", join, kafka.None)
+		defer w.withholdRecords()()
+		w.source.Write("orders", 0, "g")
+		w.Equal("its offset, without another wait", w.target.groupOffset("job"), 4)
+	})
+}
+
 func TestCheckRejectsALinkThatLeavesOutAChangelog(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.fillForCheck("orders", "readers-counts-changelog")

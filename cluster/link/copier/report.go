@@ -38,8 +38,10 @@ func (c *Copier) report(p *replica.Partition, flush bool) (link.Report, bool) {
 		}
 	}
 	// In this order: a transaction counts as ended only if its marker is committed.
+	checked := log.HighWatermark()
 	r.Open = openTransactions(log)
 	r.Start, r.HighWatermark, r.End = log.ShownStartOffset(), log.HighWatermark(), log.EndOffset()
+	r.Unchecked = max(r.HighWatermark-checked, 0)
 	r.Settled = r.HighWatermark == r.End && p.Settled(r.LeaderEpoch)
 	if flush && r.HighWatermark < r.End {
 		log.RequestFlush()

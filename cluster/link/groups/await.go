@@ -32,6 +32,7 @@ type wait struct {
 	ends    link.Ends
 	behind  []string
 	renewed bool // it replaces a wait during which the group committed at the source
+	joined  bool // it has ended and admitted a member, whose fetch must not wait for newer ends
 	askedAt time.Time
 }
 
@@ -52,10 +53,29 @@ func (w *waits) get(key waitKey) (wait, bool) {
 	return one, found && time.Since(one.askedAt) < abandonedAfter
 }
 
+// resume returns the earlier wait that a lookup continues, or else the new one.
+func (w *waits) resume(key waitKey, now wait) wait {
+	first, found := w.get(key)
+	joined, admitted := w.get(joinedKey(key.group))
+	changed := func(one group.SourceOffset) bool { return !slices.Contains(joined.offsets, one) }
+	if admitted && !slices.ContainsFunc(now.offsets, changed) {
+		first, found = wait{offsets: now.offsets, ends: joined.ends}, true
+	}
+	if !found || first.ends == nil {
+		return now
+	}
+	fixed := maps.Clone(now.ends)
+	fixed.Lower(first.ends)
+	first.ends = fixed
+	return first
+}
+
+func joinedKey(id string) waitKey { return waitKey{group: id, members: true} }
+
 func (w *waits) put(key waitKey, one wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if delete(w.byKey, key); len(one.behind) > 0 && len(w.byKey) < maxWaits {
+	if delete(w.byKey, key); (len(one.behind) > 0 || one.joined) && len(w.byKey) < maxWaits {
 		one.askedAt = time.Now()
 		w.byKey[key] = one
 	}
@@ -68,7 +88,9 @@ func (w *waits) current() map[string][]string {
 	maps.DeleteFunc(w.byKey, func(_ waitKey, one wait) bool { return time.Since(one.askedAt) >= abandonedAfter })
 	topics := map[string][]string{}
 	for key, one := range w.byKey {
-		topics[key.group] = append(topics[key.group], one.behind...)
+		if !one.joined {
+			topics[key.group] = append(topics[key.group], one.behind...)
+		}
 	}
 	return topics
 }
@@ -120,16 +142,8 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 	if ends == nil {
 		return offsets, nil
 	}
-	waits, key := &f.stateOf(l).waits, keyOf(lookup)
-	now := wait{offsets: offsets, ends: ends}
-	first, repeated := waits.get(key)
-	if repeated && first.ends != nil {
-		fixed := maps.Clone(ends)
-		fixed.Lower(first.ends)
-		first.ends = fixed
-	} else {
-		first = now
-	}
+	waits, key, now := &f.stateOf(l).waits, keyOf(lookup), wait{offsets: offsets, ends: ends}
+	first := waits.resume(key, now)
 	outdated := !slices.Equal(first.offsets, offsets)
 	found := f.watch(ctx, lookup, &first, &now, outdated)
 	switch {
@@ -143,6 +157,9 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 	}
 	if waits.put(key, first); len(first.behind) > 0 {
 		return nil, errBehind
+	}
+	if first.joined = lookup.Joins; first.joined {
+		waits.put(joinedKey(lookup.Group), first)
 	}
 	offsets = slices.Clone(first.offsets)
 	if !lookup.Share && (lookup.Members || !lookup.Stable && lookup.HasCopy || !f.passesAll(ctx, img, l)) {

@@ -153,7 +153,7 @@ func (f *Follower) serve(ctx context.Context, asked request) (result response, e
 func (f *Follower) describe(l *image.Link) (result response, err error) {
 	state := f.stateOf(l)
 	seen := state.seen.Load()
-	groups, _, err := f.usage(l)
+	groups, copied, err := f.usage(l)
 	err = errors.Join(err, f.options.Coordinator().EachGroup(func(id string, members int) {
 		status, known := groups[id]
 		there := seen.groups[id]
@@ -166,7 +166,7 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 	}))
 	maps.DeleteFunc(groups, func(id string, _ link.Group) bool { return !state.selects(id) })
 	held := state.backlog.Load()
-	addWaits(groups, held, state.waits.current())
+	addWaits(groups, copied, held, state.waits.current())
 	result.Problem = held.problem
 	if result.Groups = slices.Collect(maps.Values(groups)); seen.err != nil {
 		result.Problem = seen.err.Error()
@@ -175,10 +175,12 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 }
 
 // addWaits says which topics the groups are waiting for.
-func addWaits(groups map[string]link.Group, held *backlog, waiting map[string][]string) {
+func addWaits(groups map[string]link.Group, copied map[string][]kafka.TopicPartition, held *backlog,
+	waiting map[string][]string,
+) {
 	const maxNames = 10 // the list is repeated for each group
 	for id, own := range held.groups {
-		if one, found := groups[id]; found && !one.Here && time.Since(held.since) >= 2*recheckAfter {
+		if one, found := groups[id]; found && len(copied[id]) > 0 && time.Since(held.since) >= 2*recheckAfter {
 			one.Behind, one.HeldBy = time.Since(held.since), held.topics[:min(len(held.topics), maxNames)]
 			groups[id], waiting[id] = one, append(waiting[id], own...)
 		}

@@ -1,0 +1,77 @@
+package group
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/broker/coordinator"
+	"github.com/firnlog/firn/broker/group/machine"
+	"github.com/firnlog/firn/broker/group/membership"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// joining names the topics of a heartbeat that joins a linked group, or is nil.
+func (c *Coordinator) joining(group string, epoch int32, topics []string) *kmsg.OffsetFetchRequestGroup {
+	if epoch != membership.JoinEpoch || !c.follows(group, "") {
+		return nil
+	}
+	asked := &kmsg.OffsetFetchRequestGroup{Group: group}
+	for _, topic := range topics {
+		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic})
+	}
+	return asked
+}
+
+func sourceTopics(request *kmsg.StreamsGroupHeartbeatRequest) (topics []string) {
+	if request.Topology == nil {
+		return nil
+	}
+	for _, subtopology := range request.Topology.Subtopologies {
+		topics = append(topics, subtopology.SourceTopics...)
+		for _, topic := range subtopology.RepartitionSourceTopics {
+			topics = append(topics, topic.Topic)
+		}
+	}
+	return topics
+}
+
+// serveHeartbeat is serve, but rejects a joining member while its offsets wait for a link. With the consumer and
+// streams protocols, Java's client repeats a heartbeat without a limit, but fails after a minute of OffsetFetch.
+func (c *Coordinator) serveHeartbeat(group string, joining *kmsg.OffsetFetchRequestGroup,
+	refuse func(error) kmsg.Response, do func(turn) (machine.Step, error),
+) *Answer {
+	if joining == nil {
+		return c.serve(group, refuse, do)
+	}
+	var lookup Lookup
+	copying, err := c.StartCopy(group)
+	if err == nil {
+		lookup, err = copying.lookupFor(joining)
+	}
+	if err != nil || lookup.Topics == nil {
+		return c.serve(group, refuse, do)
+	}
+	answer := coordinator.NewPromise[kmsg.Response]()
+	retry := refuse(fmt.Errorf("the group's offsets wait for a link, see `firn link status`: %w",
+		kafka.CoordinatorLoadInProgress))
+	lookup.Members, lookup.Joins = true, true
+	started := c.options.Links.LookUp(lookup, func(ctx context.Context, _ []SourceOffset, err error) {
+		if err != nil {
+			answer.Resolve(retry)
+			return
+		}
+		joined := c.serve(group, refuse, do)
+		select {
+		case <-ctx.Done():
+			answer.Resolve(retry)
+		case <-joined.Done():
+			answer.Resolve(joined.Value())
+		}
+	})
+	if !started {
+		answer.Resolve(retry)
+	}
+	return answer
+}
