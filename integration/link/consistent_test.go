@@ -302,3 +302,22 @@ func TestAnExistingTopicIsLinkedOnlyOnceAllCoordinatorsKnowTheLink(t *testing.T)
 		w.Equal("the offset", w.target.groupOffset("readers"), 1)
 	})
 }
+
+func TestAShareGroupWithoutLagRepeatsNothingAlthoughItsStartOffsetTrails(t *testing.T) {
+	run(t, func(w *world) {
+		w.linkSixOrders()
+		rewrite(w, func(_ *kmsg.DescribeShareGroupOffsetsRequest, response *kmsg.DescribeShareGroupOffsetsResponse) {
+			for _, group := range response.Groups {
+				for _, topic := range group.Topics {
+					topic.Partitions[0].StartOffset = 4
+				}
+			}
+		})
+		w.source.setShareStart("finished", 6)
+		w.source.setShareStart("lagging", 5)
+		w.Equal("without lag", w.target.takeShared("finished"), "")
+		w.source.Write("orders", 0, "g")
+		w.Equal("its next record", w.target.takeShared("finished"), "6:g")
+		w.Equal("with lag", w.target.takeShared("lagging"), "4:e 5:f 6:g")
+	})
+}

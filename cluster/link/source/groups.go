@@ -74,7 +74,8 @@ type Commit struct {
 	Metadata string
 	Pending  bool // a transaction is about to replace the offset, which is therefore not reported
 
-	epoch kafka.LeaderEpoch // of the last consumed record, or -1
+	epoch    kafka.LeaderEpoch // of the last consumed record, or -1
+	finished bool              // a share group has no lag
 }
 
 // CommitQuery narrows a read of committed offsets.
@@ -135,15 +136,14 @@ func (q CommitQuery) request(groups []string) *kmsg.OffsetFetchRequest {
 	return request
 }
 
-// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1. A
-// partition of the group that has no start offset yet has -1.
-func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Result[[]Commit] {
+func (c *Client) describeShares(ctx context.Context, groups []string) commitsByGroup {
+	const lagFrom = 1
 	return route(ctx, c, groups, c.coordinators, func(line *Line, keys []string, found map[string]Result[[]Commit]) error {
 		request := &kmsg.DescribeShareGroupOffsetsRequest{}
 		for _, group := range keys {
 			request.Groups = append(request.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group})
 		}
-		response, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, line, request, 0)
+		response, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, line, request, lagFrom)
 		if err != nil {
 			return err
 		}
@@ -151,9 +151,11 @@ func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Re
 			var list commitList
 			for _, topic := range group.Topics {
 				for _, p := range topic.Partitions {
-					if p.StartOffset < 0 && p.ErrorCode == 0 {
-						tp := partition{Topic: topic.Topic, Partition: p.Partition}
-						list.Value = append(list.Value, Commit{TopicPartition: tp, Offset: -1})
+					if p.ErrorCode == 0 {
+						list.Value = append(list.Value, Commit{
+							TopicPartition: partition{Topic: topic.Topic, Partition: p.Partition}, Offset: max(p.StartOffset, -1),
+							epoch: kafka.NoLeaderEpoch, finished: response.Version >= lagFrom && p.StartOffset >= 0 && p.Lag == 0,
+						})
 						continue
 					}
 					list.add(topic.Topic, p.Partition, p.StartOffset, int32(kafka.NoLeaderEpoch), nil, p.ErrorCode)

@@ -1,0 +1,33 @@
+package source
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1. A partition of
+// the group that has no start offset yet has -1.
+//
+// Kafka reports the start offset from before the last acknowledgement. A partition without lag therefore gets its end
+// offset instead. The lag is read again after that offset, so that it covers all records below it.
+func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Result[[]Commit] {
+	results, partitions, again := c.describeShares(ctx, groups), map[partition]bool{}, map[string]bool{}
+	for id, result := range results {
+		for _, start := range result.Value {
+			if start.finished {
+				partitions[start.TopicPartition], again[id] = true, true
+			}
+		}
+	}
+	ends := c.Offsets(ctx, slices.SortedFunc(maps.Keys(partitions), comparePartitions), End)
+	for id, result := range c.describeShares(ctx, slices.Sorted(maps.Keys(again))) {
+		for i, start := range result.Value {
+			if end := ends[start.TopicPartition]; start.finished && end.Err == nil {
+				result.Value[i].Offset = max(start.Offset, end.Value.Offset)
+			}
+		}
+		results[id] = result
+	}
+	return results
+}
