@@ -24,6 +24,7 @@ type MisfitKind string
 const (
 	Placeholder MisfitKind = "placeholder" // a row has Debezium's placeholder for an unchanged value
 	Unapplied   MisfitKind = "unapplied"   // a change of the source was not applied
+	Split       MisfitKind = "split"       // a field has several columns, which counts as one change
 )
 
 // Misfit counts values or changes of a field that a table's columns lack.

@@ -23,7 +23,11 @@ const (
 	doubtBase64       // text or bytes
 	doubtObject       // a whole value, or what a struct has left over
 	doubtFloat        // a float, or a double that would be rounded
+	doubtAll          // see Freeze
 )
+
+// Freeze keeps a repair from putting values into the column.
+func (c *Column) Freeze() { c.doubt = doubtAll }
 
 // WithFields returns the columns of a table with what an export's columns of the same ids know about their values.
 func (s Schema) WithFields(export Schema) Schema {
@@ -89,6 +93,7 @@ func NewRepair(schema Schema, declared bool, had func(leaf int) bool, needs Need
 
 func (n *node) prepareRepair(had func(leaf int) bool) {
 	switch {
+	case n.doubt == doubtAll:
 	case (n.kind == String || n.kind == Binary) && had(n.first): // it has rejected the value
 		n.doubt = doubtBase64
 	case n.kind == Float:
@@ -99,7 +104,7 @@ func (n *node) prepareRepair(had func(leaf int) bool) {
 	all := append([]*node{n}, n.earlier...)
 	if slices.ContainsFunc(all, func(column *node) bool { return column.kind == Struct }) {
 		for _, column := range all {
-			if column.kind == JSON || column.kind == Map {
+			if (column.kind == JSON || column.kind == Map) && column.doubt != doubtAll {
 				column.doubt = doubtObject
 			}
 		}
@@ -144,7 +149,7 @@ func (r *Rows) isDoubtful(n *node, c byte) bool {
 		printed, _ := significand(strconv.AppendFloat(nil, f, 'e', -1, 32))
 		return !bytes.Equal(given, printed)
 	}
-	return n.doubt == doubtObject && c == '{'
+	return n.doubt == doubtAll || n.doubt == doubtObject && c == '{'
 }
 
 // Apply repairs the last row of rows. It reports whether a column has gained a value, and returns a number that is the

@@ -26,6 +26,33 @@ func (s Schema) columnsOf(field string) (list []*Column) {
 	return list
 }
 
+// SplitFields returns the paths of the columns of each field that has several in a table, the oldest first.
+func (s Schema) SplitFields() (fields [][]string) {
+	for i, superseded := range s.superseded() {
+		if superseded && s.columnsOf(s[i].Field)[0] == &s[i] {
+			var names []string
+			for _, c := range s.columnsOf(s[i].Field) {
+				if c.ID != 0 {
+					names = append(names, c.Name)
+				}
+			}
+			if len(names) > 1 {
+				fields = append(fields, names)
+			}
+		}
+		if s[i].Holds != "" {
+			continue
+		}
+		for _, paths := range s[i].innermost().Children.SplitFields() {
+			for at := range paths {
+				paths[at] = joinPath(s[i].Name, paths[at])
+			}
+			fields = append(fields, paths)
+		}
+	}
+	return fields
+}
+
 // closest returns the column of a field that is most like it, given its last one.
 func (s Schema) closest(last int, field *Column) int {
 	best := last

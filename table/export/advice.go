@@ -2,9 +2,9 @@ package export
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,16 +24,17 @@ func CountMisfits(misfits []columns.Misfit) (count int64) {
 	return count
 }
 
-// Tolerates reports whether the user has accepted so many misfits.
+// Tolerates reports whether the user has accepted so many misfits. No number covers a split field, whose first column
+// may lack any number of values.
 func (l Layout) Tolerates(misfits []columns.Misfit) bool {
 	most, _ := strconv.ParseInt(l.MaxMisfits, 10, 64) // empty means 0
-	return most < 0 || CountMisfits(misfits) <= most
+	return most < 0 || CountMisfits(misfits) <= most && !slices.ContainsFunc(misfits, isSplit)
 }
 
 // Explain returns a line for each misfit, the most frequent first, followed by what to do about them.
 func (l Layout) Explain(misfits []columns.Misfit, isTable bool) (lines []string) {
 	misfits = slices.DeleteFunc(slices.Clone(misfits), func(m columns.Misfit) bool { return m.Values <= 0 })
-	slices.SortStableFunc(misfits, func(a, b columns.Misfit) int { return cmp.Compare(b.Values, a.Values) })
+	slices.SortStableFunc(misfits, func(a, b columns.Misfit) int { return cmp.Compare(weightOf(b), weightOf(a)) })
 	shown := misfits[:min(len(misfits), explainedMisfits)]
 	var advice []string
 	for _, m := range shown {
@@ -48,11 +49,16 @@ func (l Layout) Explain(misfits []columns.Misfit, isTable bool) (lines []string)
 	return append(lines, advice...)
 }
 
+func weightOf(m columns.Misfit) int64 {
+	if isSplit(m) {
+		return math.MaxInt64
+	}
+	return m.Values
+}
+
 // Advise explains a table's misfits, unless its options accept them.
 func Advise(table *iceberg.Table) []string {
-	var layout Layout
-	_ = json.Unmarshal([]byte(table.Properties[keyLayout]), &layout) // a run reports a corrupt one
-	misfits := MisfitsOf(table)
+	layout, misfits := layoutOf(table), ReportedMisfits(table)
 	if layout.Tolerates(misfits) {
 		return nil
 	}
@@ -61,6 +67,9 @@ func Advise(table *iceberg.Table) []string {
 		if size, _ := strconv.ParseInt(s.Summary["total-files-size"], 10, 64); size > layout.rewriteBytes() {
 			lines = append(lines, fmt.Sprintf("a repair of this table may need --rewrite-max-bytes %d", 2*size))
 		}
+	}
+	if slices.ContainsFunc(misfits, isSplit) {
+		return lines
 	}
 	return append(lines, fmt.Sprintf("or accept them with --max-misfits %d", CountMisfits(misfits)))
 }
@@ -77,6 +86,8 @@ func describeMisfit(m columns.Misfit) string {
 		return field + counted(m.Values, "row") + " got Debezium's placeholder instead of an unchanged value"
 	case m.Kind == columns.Unapplied:
 		return field + counted(m.Values, "change") + " could not be applied"
+	case m.Kind == columns.Split:
+		return field + "its column could not change its type, and is null where only a newer column holds the value"
 	case m.Type != "":
 		return fmt.Sprintf("%s%s did not fit its column of type %s, which is null there", field, values, m.Type)
 	}

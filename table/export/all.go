@@ -186,6 +186,9 @@ func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *
 		err = e.accept(last, request)
 	}
 	if err == nil {
+		err = e.Table.restoreOptions(ctx, last)
+	}
+	if err == nil {
 		err = e.convertRolledBack(ctx, last)
 	}
 	if err != nil {

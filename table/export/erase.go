@@ -79,6 +79,11 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if err := e.Table.forgetRemovals(ctx); err != nil {
 		return 0, err
 	}
+	if t := e.Table; rows > 0 && valuesIn(MisfitsOf(t.loaded)) > 0 { // the next repair counts them again
+		if _, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, map[string]string{keyRepaired: ""}); err != nil {
+			return 0, err
+		}
+	}
 	for _, prefix := range []string{"data/", "metadata/", LedgerFolder + "/"} {
 		if _, err := objectstore.Purge(ctx, e.Work().Bucket, prefix, nil); err != nil {
 			return 0, err

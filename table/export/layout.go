@@ -3,6 +3,7 @@ package export
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 
@@ -107,12 +108,45 @@ func (l Layout) or(before Layout) Layout {
 	return l
 }
 
+// stored returns the properties in which a table remembers the layout.
+func (l Layout) stored() map[string]string {
+	text, _ := json.Marshal(l) // it cannot fail
+	if l.TypeChanges == "" {
+		return map[string]string{keyLayout: string(text)}
+	}
+	return map[string]string{keyLayout: string(text), keyOptions: string(text)}
+}
+
+func layoutOf(table *iceberg.Table) (layout Layout) {
+	_ = json.Unmarshal([]byte(table.Properties[keyLayout]), &layout) // a run reports a corrupt one
+	return layout
+}
+
+// restoreOptions undoes what an earlier release does to a table, as during a rolling upgrade: it drops options, and
+// does not count misfits. The options also go to the table's last plan.
+func (t *Table) restoreOptions(ctx context.Context, last *Plan) error {
+	if t == nil || last == nil || t.loaded.Properties[keyOptions] == "" || layoutOf(t.loaded).TypeChanges != "" {
+		return nil
+	}
+	var before Layout
+	if err := json.Unmarshal([]byte(t.loaded.Properties[keyOptions]), &before); err != nil {
+		return fmt.Errorf("the table's property %s is %w: %w", keyOptions, errDamaged, err)
+	}
+	last.Layout = last.Layout.or(before)
+	properties := overlay(last.Layout.stored(), map[string]string{keyRepaired: ""})
+	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, properties)
+	if err == nil {
+		t.loaded = table
+	}
+	return err
+}
+
 // remember stores a plan's layout and the user's properties in the table, even if the plan has nothing to commit.
 func (t *Table) remember(ctx context.Context, plan *Plan) error {
 	if t == nil || t.loaded == nil || !IsOwn(t.loaded) {
 		return nil
 	}
-	properties := map[string]string{keyLayout: plan.options()[keyLayout]}
+	properties := plan.Layout.stored()
 	maps.Copy(properties, plan.Layout.Properties)
 	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, properties)
 	if err != nil {

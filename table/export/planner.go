@@ -121,7 +121,7 @@ func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, 
 	switch {
 	case last.Layout.Schema == SchemaRaw || last.Layout.TypeChanges != "":
 	case e.Table.loaded != nil: // it is not firn's own
-		last.Layout.TypeChanges = TypesAdd
+		last.Layout.TypeChanges = typesOwners
 	default:
 		last.Layout.TypeChanges = TypesRewrite
 	}

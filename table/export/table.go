@@ -20,6 +20,8 @@ const (
 	keyTopic   = "firn.topic"
 	keyLayout  = "firn.layout"
 	keyColumns = "firn.columns"
+	// keyOptions is a copy of keyLayout, from which earlier releases drop what they do not know.
+	keyOptions = "firn.options"
 )
 
 // Table is an Iceberg table as a destination. The table itself records what is committed. Its _firn/ has only the open
@@ -156,11 +158,10 @@ func (t *Table) fields() []iceberg.Field {
 
 // options returns the properties in which a table remembers how a plan was written.
 func (p *Plan) options() map[string]string {
-	layout, _ := json.Marshal(p.Layout) // neither can fail
-	schema, _ := json.Marshal(p.Columns)
-	return map[string]string{
-		keyVersion: strconv.Itoa(Version), keyTopic: p.Topic, keyLayout: string(layout), keyColumns: string(schema),
-	}
+	schema, _ := json.Marshal(p.Columns) // it cannot fail
+	return overlay(p.Layout.stored(), map[string]string{
+		keyVersion: strconv.Itoa(Version), keyTopic: p.Topic, keyColumns: string(schema),
+	})
 }
 
 // Begin implements Destination. It creates the table or adds columns first, so that no other writer can take the field

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
@@ -15,6 +16,27 @@ const keyMisfits = "firn.misfits"
 
 // MisfitsOf returns the misfits that a table's main branch has received, and that no repair has removed.
 func MisfitsOf(table *iceberg.Table) []columns.Misfit { return parseMisfits(misfitsText(table)) }
+
+// ReportedMisfits returns MisfitsOf, and the fields that have several columns unless the user has chosen that. Those
+// are not stored, because they follow the schema and not the snapshots.
+func ReportedMisfits(table *iceberg.Table) []columns.Misfit {
+	list := MisfitsOf(table)
+	var schema columns.Schema
+	if layoutOf(table).TypeChanges == TypesAdd || json.Unmarshal([]byte(table.Properties[keyColumns]), &schema) != nil ||
+		len(schema) == 0 || schema.Check() != nil { // a run reports corrupt columns
+		return list
+	}
+	for _, paths := range matchColumns(schema, table.Schema().Fields, false).SplitFields() {
+		list = append(list, columns.Misfit{
+			Field: paths[0], Values: 1, Kind: columns.Split,
+			Advice: "have queries read the columns " + strings.Join(paths, ", ") + " together and confirm that with " +
+				"--type-changes add, or export to a new table",
+		})
+	}
+	return list
+}
+
+func isSplit(m columns.Misfit) bool { return m.Kind == columns.Split }
 
 func misfitsText(table *iceberg.Table) string {
 	if table == nil || table.Properties[keyMisfits] == "" {

@@ -20,6 +20,8 @@ const (
 	TypesRewrite = "rewrite"
 	TypesAdd     = "add"
 	TypesOther   = "other"
+	// typesOwners is the default for a table that firn has not created: TypesAdd, but not by the user's choice.
+	typesOwners = "owner"
 )
 
 // defaultRewriteBytes take some minutes to rewrite, in which the table gets no new rows.
@@ -30,7 +32,7 @@ const maxRounds = 8
 
 // followsValues reports whether columns are widened or added for values that do not fit.
 func (l Layout) followsValues() bool {
-	return l.Schema != SchemaRaw && (l.TypeChanges == TypesRewrite || l.TypeChanges == TypesAdd)
+	return l.Schema != SchemaRaw && slices.Contains([]string{TypesRewrite, TypesAdd, typesOwners}, l.TypeChanges)
 }
 
 func (l Layout) rewriteBytes() int64 {
@@ -128,6 +130,8 @@ func whyKept(ctx context.Context, table *iceberg.Table, plan *Plan, seen *sample
 	string, error,
 ) {
 	switch {
+	case plan.Layout.TypeChanges == typesOwners:
+		return "firn has not created the table", nil
 	case plan.Layout.TypeChanges != TypesRewrite:
 		return "the table has --type-changes " + plan.Layout.TypeChanges, nil
 	case wider.Owned || wider.NotNull:
@@ -211,6 +215,9 @@ func (e *Export) convertRolledBack(ctx context.Context, last *Plan) error {
 	if err != nil || replaced.Sequence == 0 {
 		return err
 	}
+	if err := checkNotRewrittenByOther(ctx, t.loaded, replaced.Sequence); err != nil {
+		return err
+	}
 	files, err := liveFilesOf(ctx, t.loaded)
 	if err != nil {
 		return err
@@ -229,6 +236,46 @@ func (e *Export) convertRolledBack(ctx context.Context, last *Plan) error {
 	if err := e.replaceFiles(ctx, last, r); err != nil {
 		return fmt.Errorf("the table was rolled back to before a column changed its type, and rewriting its files failed "+
 			"(if that persists, set it to a snapshot after the change): %w", err)
+	}
+	return nil
+}
+
+// checkNotRewrittenByOther fails if another engine has rewritten files from before a sequence number, at which a column
+// was replaced. It has read nulls in that column, and written them.
+func checkNotRewrittenByOther(ctx context.Context, table *iceberg.Table, sequence int64) error {
+	var suspects []*iceberg.Snapshot
+	for s := range table.Ancestors() {
+		switch {
+		case s.SequenceNumber < sequence:
+			return checkKeptFiles(ctx, table, suspects, sequence)
+		case s.Summary[keyReplacement] != "":
+			return nil
+		case !s.ByFirn() && s.Summary["operation"] != "append" && s.Summary["operation"] != "delete":
+			suspects = append(suspects, s)
+		}
+	}
+	return nil
+}
+
+// checkKeptFiles fails for the oldest of some snapshots that has removed data files from before a sequence number.
+func checkKeptFiles(ctx context.Context, table *iceberg.Table, snapshots []*iceberg.Snapshot, sequence int64) error {
+	for _, s := range slices.Backward(snapshots) {
+		before, beforeErr := table.Files(ctx, table.Parent(s))
+		after, err := table.Files(ctx, s)
+		if err = errors.Join(beforeErr, err); err != nil {
+			return err
+		}
+		kept := map[string]bool{}
+		for i := range after {
+			kept[after[i].Path] = true
+		}
+		if slices.ContainsFunc(before, func(f iceberg.DataFile) bool {
+			return f.Content == iceberg.Data && f.SequenceNumber < sequence && !kept[f.Path]
+		}) {
+			return fmt.Errorf("the table was rolled back to before a column changed its type, and another engine has then "+
+				"rewritten files without that column's values: roll it back to snapshot %d before that expires, and run "+
+				"the export before the other engine", table.Parent(s).ID)
+		}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package rewrite
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
@@ -28,6 +29,20 @@ type Leftover struct {
 	Kinds     uint64 // the same for rows with the same kinds of misfits
 	Partition int32
 	Offset    int64
+}
+
+// withFields prepares the columns of a table for the repair. Those that partition it take no values: a row stays in its
+// partition, where queries for the value would not look.
+func (r *Repair) withFields(table *iceberg.Table, schema columns.Schema) columns.Schema {
+	schema = schema.WithFields(r.Columns)
+	for _, place := range schema.Places() {
+		for _, spec := range table.Specs {
+			if slices.ContainsFunc(spec.Fields, func(f iceberg.PartitionField) bool { return f.SourceID == place.ID }) {
+				place.Freeze()
+			}
+		}
+	}
+	return schema
 }
 
 func (r *Repair) begin(schema columns.Schema, in input) *columns.Repair {
@@ -66,7 +81,7 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 	if err != nil {
 		return nil, err
 	}
-	schema = schema.WithFields(r.Columns)
+	schema = r.withFields(table, schema)
 	rows, parts := columns.NewRows(schema, ""), map[columns.Part]int{}
 	for _, place := range schema.Places() {
 		parts[place.Holds] = place.First

@@ -48,7 +48,7 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 		return nil, err
 	}
 	if r.Repair != nil {
-		schema = schema.WithFields(r.Repair.Columns)
+		schema = r.Repair.withFields(table, schema)
 	}
 	w, err := r.NewWriter(table.Storage, schema)
 	if err != nil {

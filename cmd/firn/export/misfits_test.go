@@ -24,3 +24,17 @@ func TestMisfitsOfADeclaredSchemaArePartialUntilTheyAreAccepted(t *testing.T) {
 	produce(`"n/a"`)
 	c.export("t --to table", cli.ExitPartial, "2 values did not fit")
 }
+
+func TestASecondColumnIsPartialUntilItIsChosen(t *testing.T) {
+	c := start(t)
+	produce := func(kind, n string) {
+		c.produce(c.client, 0, `{"schema":{"type":"struct","fields":[{"field":"n","type":"`+kind+`"}]},"payload":{"n":`+n+`}}`)
+	}
+	produce("int64", "1")
+	c.export("t --to table --iceberg --schema connect --rewrite-max-bytes 1", 0, "")
+	produce("double", "1.5")
+	c.export("t --to table", cli.ExitPartial, "read the columns n, n_2 together")
+	c.export("t --to table --max-misfits 5", cli.ExitPartial, "--type-changes add accepts")
+	c.export("t --to table --type-changes add", 0, "")
+	c.export("t --to table", 0, "")
+}

@@ -45,7 +45,7 @@ func (s *session) newResult(topic string) *result {
 	if s.Table != nil && s.Table.Loaded() != nil {
 		table := s.Table.Loaded()
 		r.Table = &printedTable{table.Location, table.MetadataLocation, s.destination, s.catalog}
-		r.TableMisfits = export.MisfitsOf(table)
+		r.TableMisfits = export.ReportedMisfits(table)
 	}
 	return r
 }
@@ -136,8 +136,12 @@ func (r *result) allMisfits() []columns.Misfit {
 func (r *result) misfitProblem() error {
 	all := r.allMisfits()
 	if r.layout.Schema == "" || r.layout.Tolerates(all) || r.layout.Schema == export.SchemaInfer &&
-		!slices.ContainsFunc(all, func(m columns.Misfit) bool { return m.Kind != "" }) {
+		!slices.ContainsFunc(all, func(m columns.Misfit) bool { return m.Kind != "" && m.Kind != columns.Split }) {
 		return nil
+	}
+	if at := slices.IndexFunc(all, func(m columns.Misfit) bool { return m.Kind == columns.Split }); at >= 0 {
+		return fmt.Errorf("the field %q has several columns, so queries on one can give wrong results; --type-changes add "+
+			"accepts that", all[at].Field)
 	}
 	return fmt.Errorf("the table's columns lack %d of the topic's values or changes, so queries can give wrong "+
 		"results; --max-misfits %[1]d accepts that", export.CountMisfits(all))
