@@ -134,6 +134,7 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 		},
 		RewriteFiles: plan.Layout.Deletes == DeletesRewrite, RememberRemovals: plan.Partitions > 1,
 		From: before.next.offsets(), NewFields: newFields(table, plan.Columns),
+		LostEnds:          lostEnds(table, plan.Table.Diverged).offsets(),
 		IgnoreAlterations: plan.Layout.FillDefaults == "false",
 		HasMarks:          slices.ContainsFunc(MisfitsOf(table), func(m columns.Misfit) bool { return m.Kind != "" }),
 	}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -196,4 +197,38 @@ func TestARemovalOutlastsItsRunUntilAnErasure(t *testing.T) {
 	if must(t, err); string(w.files(".json")[w.keys("_firn/upserts-")[0]]) != "{}" {
 		t.Error("the hash of the key stays")
 	}
+}
+
+func TestARequiredPartitionColumnKeepsItsLargeValueWhileADefaultIsFilled(t *testing.T) {
+	w := newDebeziumWorld(t, SchemaConnect)
+	w.createAsOwner(iceberg.Field{Name: "note", Type: iceberg.String, Required: true})
+	_, err := iceberg.AddPartitioning(t.Context(), catalogOf(w.bucket), []iceberg.PartitionTerm{{Column: "note", Transform: "identity"}})
+	must(t, err)
+	w.addDefault()
+	w.export()
+	w.checkOrders("early 1 a 7", "null 2 b 0")
+	w.put(0, "null", connectValue(`{"field":"after","type":"struct","fields":[{"field":"n","type":"int64"},{"field":"note","type":"string"},`+
+		`{"field":"more","type":"int32"}]}`, `{"op":"u","after":{"n":3,"note":"__debezium_unavailable_value"}}`))
+	w.export()
+	w.checkOrders("early 1 a 7", "null 3 b 0")
+	w.checkCounted("")
+	rows := map[string]int64{}
+	files, _ := w.listed()
+	for _, file := range files {
+		rows[string(file.Values.Split()[0].Bytes)] += file.Rows
+	}
+	same(t, rows, map[string]int64{"a": 1, "b": 1})
+}
+
+func TestAnErasedRowIsNoLongerCounted(t *testing.T) {
+	t.Skip("known limit: an erasure does not take its rows off the counts, so the table stays incomplete")
+	w := newDebeziumWorld(t, SchemaInfer)
+	w.put(0, "k", `{"op":"u","after":{"note":"__debezium_unavailable_value"}}`)
+	w.export()
+	w.checkCounted("placeholder note 1")
+	rows, err := w.process(w.bucket).Erase(t.Context(), w.wanted(),
+		Erasure{ID: "e", Ends: []int64{1}, Selects: func(int32, int64, []byte) bool { return true }})
+	must(t, err)
+	same(t, rows, int64(1))
+	w.checkCounted("")
 }

@@ -38,10 +38,18 @@ func (f *historyFile) read(ctx context.Context) (h upsert.History, err error) {
 	return h, err
 }
 
+// write fails if another run or an erasure has changed the file since it was read, which may be hours ago.
 func (f *historyFile) write(ctx context.Context, h upsert.History) error {
 	text, err := json.Marshal(h)
 	if err != nil || bytes.Equal(text, f.stored) {
 		return err
+	}
+	current := *f
+	if _, err := current.read(ctx); err != nil {
+		return err
+	}
+	if !bytes.Equal(current.stored, f.stored) && !bytes.Equal(current.stored, text) {
+		return fmt.Errorf("%w: another run has changed %s", errStale, f.key)
 	}
 	if err = f.ledger.write(ctx, f.key, json.RawMessage(text)); err == nil {
 		f.stored = text

@@ -128,7 +128,7 @@ func (u *upsertJob) readKeys(ctx context.Context) error {
 			return err
 		}
 	}
-	u.changes.RemoveVanished(lostEnds(u.Table.loaded, u.plan.Table.Diverged).offsets())
+	u.changes.RemoveVanished()
 	return nil
 }
 

@@ -16,24 +16,34 @@ type alteration struct {
 	initial []byte
 	reused  bool // earlier rows may have the value of a dropped column
 	missed  bool // the value is known, but has no column
+	unsure  bool // a null may be the database's
 }
 
 // tableAlterations are those of a source table that the table's rows do not have yet.
 type tableAlterations struct {
 	source string
 	list   []alteration
+	// unnamed is the list for rows of earlier releases. They may have a field that the History has not seen.
+	unnamed []alteration
 }
 
 // isNew reports whether a record is at or after the table's position.
 func (c *Changes) isNew(p *place) bool { return p != nil && p.Offset >= c.From[p.Partition] }
 
+func (c *Changes) isNewField(field string) bool { return slices.Contains(c.history.NewFields, field) }
+
 // settleAlterations adds the run's schemas to the history, and derives what its rows and the table's rows lack.
 func (c *Changes) settleAlterations() {
-	slices.SortStableFunc(c.origins.sightings, func(a, b sighting) int { return a.compareTime(b.place) })
+	slices.SortStableFunc(c.origins.sightings, func(a, b sighting) int { return a.compareProcessing(b.place) })
+	for _, field := range c.NewFields {
+		if len(c.origins.sightings)+len(c.history.Tables) > 0 && !c.isNewField(field) {
+			c.history.NewFields = append(c.history.NewFields, field)
+		}
+	}
 	for _, s := range c.origins.sightings {
 		o := &c.origins.list[s.origin]
 		if t := c.history.table(o.source); !t.hasSeen(s.place) {
-			t.follow(o, s.place, func(field string) bool { return slices.Contains(c.NewFields, field) })
+			t.follow(o, s.place, c.isNewField)
 		}
 	}
 	if c.IgnoreAlterations {
@@ -55,8 +65,12 @@ func (c *Changes) settleAlterations() {
 				list = c.appendAddition(list, name, f, f.Added)
 			}
 		}
+		unnamed := slices.Clone(list)
+		for i := range unnamed {
+			unnamed[i].unsure = source != "" && !c.isNewField(unnamed[i].field)
+		}
 		if len(list) > 0 {
-			c.pending = append(c.pending, tableAlterations{source, list})
+			c.pending = append(c.pending, tableAlterations{source, list, unnamed})
 		}
 	}
 }
@@ -127,20 +141,36 @@ func (c *Changes) MissedDefaults(visit func(partition int32, offset int64)) {
 func (c *Changes) pendingFor(old *oldRow) []alteration {
 	for _, p := range c.pending {
 		if is, known := c.isFrom(p.source, old); is || !known {
+			if len(old.source) == 0 {
+				return p.unnamed
+			}
 			return p.list
 		}
 	}
 	return nil
 }
 
+// hasReached reports whether a record is an event, or follows it.
+func (c *Changes) hasReached(p, event place) bool {
+	switch {
+	case p.Partition != event.Partition:
+		return p.compareEvents(event) > 0
+	case max(p.Offset, event.Offset) < c.LostEnds[p.Partition] && p.Timestamp != event.Timestamp:
+		return p.Timestamp > event.Timestamp
+	}
+	return p.Offset >= event.Offset
+}
+
 // alter applies alterations to a row, and reports whether it has changed. It never replaces a value.
 func (c *Changes) alter(v *version, alterations []alteration) (changed bool) {
 	for _, a := range alterations {
 		switch {
-		case a.before != nil && v.compareEvents(*a.before) > 0, a.before != nil && v.place == *a.before:
+		case a.before != nil && c.hasReached(v.place, *a.before):
 		case a.initial == nil:
 			changed = v.doubt(a.field) || changed
 		case c.layout.agree(v.row, a.initial, a.field):
+		case a.unsure && c.layout.agree(v.row, c.nulls, a.field):
+			changed = v.doubt(a.field) || changed
 		case c.layout.agree(v.row, c.nulls, a.field):
 			v.row, changed = c.layout.combine(v.row, a.initial, []string{a.field}), true
 		case a.reused:

@@ -31,6 +31,8 @@ type Options struct {
 	RewriteFiles bool
 	// From is the table's position before the run.
 	From map[int32]int64
+	// LostEnds are where the log has lost exported records. Lower offsets may have been used twice, and have no order.
+	LostEnds map[int32]int64
 	// History is Result.Learnt of the last run. The run modifies it.
 	History History
 	// RememberRemovals is needed if the topic has several partitions.
@@ -62,8 +64,9 @@ type Changes struct {
 	incomplete int64 // versions with unavailable fields
 	inherited  []int // the leaves that those may need of an old row
 	moves      moves
+	postgres   bool // which never sends the placeholder for a null
 
-	holeEnds, lostEnds   map[int32]int64
+	holeEnds             map[int32]int64
 	compacted, witnessed bool
 
 	added               version
@@ -137,7 +140,7 @@ func (c *Changes) noteUnavailable(event *connect.Event) {
 	if c.incomplete++; c.incomplete == 1 {
 		c.inherited = []int{c.layout.other}
 	}
-	c.added.move = c.addMove(event, c.added.place)
+	c.added.move, c.postgres = c.addMove(event, c.added.place), c.postgres || event.LSN != 0
 	for _, name := range event.Unavailable {
 		field := c.rows.FieldOf(&event.Record, name)
 		c.added.absent = append(c.added.absent, absent{field: field})

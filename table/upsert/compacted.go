@@ -53,12 +53,11 @@ func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 }
 
 // RemoveVanished says that Witness has had every record of the topic. Compaction replaces a record only with a later
-// one of its key, so a row that has neither was deleted by a tombstone that has expired. Offsets below lostEnds may
-// have been used twice, and have no order.
-func (c *Changes) RemoveVanished(lostEnds map[int32]int64) { c.witnessed, c.lostEnds = true, lostEnds }
+// one of its key, so a row that has neither was deleted by a tombstone that has expired.
+func (c *Changes) RemoveVanished() { c.witnessed = true }
 
 func (c *Changes) hasVanished(p place, witnesses []place) bool {
 	return c.witnessed && p.Partition != noPartition && !slices.ContainsFunc(witnesses, func(w place) bool {
-		return w.Partition == p.Partition && (w.Offset >= p.Offset || p.Offset < c.lostEnds[p.Partition])
+		return w.Partition == p.Partition && (w.Offset >= p.Offset || p.Offset < c.LostEnds[p.Partition])
 	})
 }

@@ -17,11 +17,13 @@ type History struct {
 	Moves map[int64]int64 `json:"moves,omitempty"`
 	// Removals has the hash of the key, the partition and the timestamp of the newest removals.
 	Removals []byte `json:"removals,omitempty"`
+	// NewFields has Options.NewFields of all runs. Rows from before the History lack them.
+	NewFields []string `json:"new_fields,omitempty"`
 }
 
 // writable returns a copy whose maps are not nil. It shares the tables.
 func (h *History) writable() History {
-	w := History{map[string]*sourceTable{}, map[int32]hole{}, map[int64]int64{}, h.Removals}
+	w := History{map[string]*sourceTable{}, map[int32]hole{}, map[int64]int64{}, h.Removals, slices.Clone(h.NewFields)}
 	maps.Copy(w.Tables, h.Tables)
 	maps.Copy(w.Holes, h.Holes)
 	maps.Copy(w.Moves, h.Moves)

@@ -77,6 +77,11 @@ func (m *merger) removeIfVanished(witnesses []place) error {
 // write adds a row to the table, and marks and counts those of some fields that lack their values.
 func (a *attempt) write(ctx context.Context, row []byte, fields []absent) error {
 	a.Rows++
+	for i, f := range fields {
+		if a.postgres && f.state == found && a.layout.agree(row, a.nulls, f.field) {
+			fields[i].state = uncertain
+		}
+	}
 	if len(fields) > 0 {
 		a.Marked, row = countMarks(a.Marked, fields, 1), a.mark(row, fields)
 	}

@@ -67,7 +67,7 @@ func (s *origins) see(event *connect.Event, at place, rows *columns.Rows) int {
 	if id.row == nil || continues && before.origin == index || known && len(s.sightings) >= maxSightings {
 		return index
 	}
-	if continues && at.compareTime(before.place) < 0 { // sorting by time must keep the partition's order
+	if continues && at.compareProcessing(before.place) < 0 { // sorting by time must keep the partition's order
 		s.last.Timestamp, s.last.Processed = before.Timestamp, before.Processed
 	}
 	s.sightings, s.previous[id.source] = append(s.sightings, s.last), s.last

@@ -18,6 +18,14 @@ func (p place) compareTime(other place) int {
 	return cmp.Or(cmp.Compare(p.Timestamp, other.Timestamp), cmp.Compare(p.Processed, other.Processed))
 }
 
+// compareProcessing is compareTime with Debezium's clock first.
+func (p place) compareProcessing(other place) int {
+	if p.Processed != 0 && other.Processed != 0 && p.Processed != other.Processed {
+		return cmp.Compare(p.Processed, other.Processed)
+	}
+	return p.compareTime(other)
+}
+
 // compareEvents orders the events of one source table. Debezium's own clock is in their order, even if brokers set the
 // timestamps.
 func (p place) compareEvents(other place) int {

@@ -47,6 +47,7 @@ func (h *History) trimTables() {
 	}) {
 		if room -= 1 + len(h.Tables[source].Fields); room < 0 {
 			delete(h.Tables, source)
+			h.NewFields = nil // its rows may have them
 		}
 	}
 }
@@ -54,7 +55,7 @@ func (h *History) trimTables() {
 // hasSeen reports whether an event is not after the last change. An offset alone does not tell: a log that has lost
 // records uses their offsets again.
 func (t *sourceTable) hasSeen(at place) bool {
-	return t.Fields != nil && at.compareEvents(t.Changed) <= 0 && at.Timestamp <= t.Changed.Timestamp
+	return t.Fields != nil && at.compareEvents(t.Changed) <= 0 && at.compareProcessing(t.Changed) <= 0
 }
 
 // follow applies the schemas of an event. For a table's first event, isNew reports whether existing rows lack a field.

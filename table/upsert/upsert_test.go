@@ -143,7 +143,7 @@ func TestRemovingVanishedKeysKeepsUnchangedLargeValues(t *testing.T) {
 	left := l.pending[0]
 	c := l.collect()
 	must(0, must(c.Witness(&left)))
-	c.RemoveVanished(nil)
+	c.RemoveVanished()
 	l.commit(c)
 	l.expect("k=2|large")
 }

@@ -1,0 +1,69 @@
+package upsert
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestSchemasFollowDebeziumsClockIfBrokersSetTimestamps(t *testing.T) {
+	at := func(processed int, partition int32, fields, key, after string) func(*lake) {
+		return emitting(partition, "x", fields, key, "c", fmt.Sprintf(`%s,"ts_ns":%d`, after, processed))
+	}
+	withEachCut(t, "delayed=|d early=|d later=|v null=", "", at(1, 0, onlyA, "early", `{}`),
+		at(3, 0, withDefault, "null", `{"b":null}`), at(2, 1, onlyA, "delayed", `{}`), at(4, 0, withDefault, "later", `{"b":"v"}`))
+}
+
+func TestDefaultsAfterTheLogHasLostRecords(t *testing.T) {
+	for lost, want := range map[string]string{onlyA: "lost=|d", withDefault: "lost="} {
+		l := newLake(t)
+		l.emit(0, "x", onlyA, "early", "c", `{}`)
+		l.offset = 10
+		l.emit(0, "x", lost, "lost", "c", `{}`)
+		l.run()
+		l.offset, l.options.From[0], l.options.LostEnds = 1, 1, map[int32]int64{0: 11}
+		for _, key := range []string{"m", "n"} {
+			l.emit(0, "x", withDefault, key, "c", `{"b":null}`)
+			l.pending[0].Timestamp += 100
+			l.run()
+		}
+		l.expect("early=|d " + want + " m= n=")
+	}
+}
+
+func TestEachShardOfAnEarlierReleaseGetsItsDefault(t *testing.T) {
+	const x, y = `{"__dbz__physicalTableIdentifier":"db.public.x"}`, `{"__dbz__physicalTableIdentifier":"db.public.y"}`
+	l := newLake(t)
+	l.runWith("1", x, y)
+	l.options.NewFields = []string{"b"}
+	for _, shard := range []string{"x", "y"} {
+		l.emit(0, shard, withDefault, shard, "c", `{}`)
+		l.run()
+		l.options.NewFields = nil
+	}
+	l.expect("x= y= " + x + "=1|d " + y + "=1|d")
+}
+
+func TestANullThatAnEarlierReleaseMayHaveExportedGetsNoDefault(t *testing.T) {
+	l := newLake(t)
+	l.emit(0, "x", onlyA, "early", "c", `{}`)
+	l.run()
+	l.runWith("1", "null") // as on a node that is not upgraded yet
+	l.emit(0, "x", withDefault, "later", "c", `{}`)
+	l.run()
+	l.expect("early=|d later= null=1")
+	l.expectCounts("unapplied b 1")
+}
+
+// Events without schemas do not show that a column was renamed. Oracle also omits a large value that is null.
+func TestALargeValueOfPostgreSQLIsNeverNull(t *testing.T) {
+	for position, want := range map[string]string{"lsn": "unapplied b 1", "scn": ""} {
+		update := func(l *lake) { l.write(1, kept+strings.Replace(`,"source":{"?":7}`, "?", position, 1)) }
+		withEachCut(t, id(1)+"=", want, func(l *lake) { l.write(1, `{"a":"large"}`) }, update, update)
+	}
+}
+
+func TestATruncationRemovesRowsFromBeforeItsTableWasRenamed(t *testing.T) {
+	t.Skip("known limit: events do not tell a renamed table from another shard in the same topic")
+	withEachCut(t, "", "", emitting(0, "old", "", "k", "c", `{}`), emitting(0, "new", "", "", "t", "null"))
+}
