@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,9 +23,6 @@ const (
 	// reservedWait bounds a long poll that holds a reservation. It is the clients' default fetch.max.wait.ms.
 	reservedWait = 500 * time.Millisecond
 )
-
-var errNoMemory = fmt.Errorf("the broker has no memory for another large request; retry later: %w",
-	kafka.RequestTimedOut)
 
 // admit is the way of every request to its handler. Before a large one is decoded, it is authorized as far as possible,
 // checked against the limit, and its memory is reserved. Produce is never decoded, and the server counts its frame.
@@ -72,41 +68,7 @@ func (h *Handlers) authorizeEarly(req *wire.Request, size wire.Size) error {
 }
 
 func (h *Handlers) fromBroker(req *wire.Request) bool {
-	return strings.HasPrefix(req.ClientID, BrokerClientID) && h.caller(req).may(access.ClusterAction, acl.Cluster())
-}
-
-// withReservation holds a request's memory until its response is encoded. From then on the server counts it.
-func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost int64, handle route) wire.Reply {
-	release, err := h.reserve(req, cost)
-	if err != nil {
-		return rejectWhole(req, errNoMemory)
-	}
-	waits := false
-	defer func() { // also after a panic
-		if !waits {
-			release()
-		}
-	}()
-	req.Reserved = true
-	reply := handle(ctx, req)
-	finish, cancel := reply.Finish, reply.Cancel
-	if waits = finish != nil && !priceOf(req.Key).parks; !waits {
-		return reply
-	}
-	// The response may be queued behind one that waits for as long as the client likes.
-	expiry := time.AfterFunc(reserveTimeout/2, release)
-	reply.Finish = func() *wire.Response {
-		defer release()
-		defer expiry.Stop()
-		return finish()
-	}
-	reply.Cancel = func() {
-		defer release()
-		if expiry.Stop(); cancel != nil {
-			cancel()
-		}
-	}
-	return reply
+	return namesBroker(req.ClientID) && h.caller(req).may(access.ClusterAction, acl.Cluster())
 }
 
 // reserve waits for memory. The frames of waiting requests take at most half of the server's memory for requests, so

@@ -19,6 +19,7 @@ func TestALargeRequestHoldsItsReservationUntilItsResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, budget := newTestNode(t, nil), memory.NewBudget(64<<20)
 		n.handlers.options.Memory = budget
+		budget.Waiting.Set(new(memory.Account), "another", budget.Size()) // no room for a long poll
 		request := fetchRequest("a", n.createTopic("a", 1), 0)
 		request.Topics[0].Partitions = slices.Repeat(request.Topics[0].Partitions, 5000)
 		request.MinBytes, request.MaxWaitMillis = 1, 3_600_000

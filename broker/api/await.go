@@ -42,6 +42,21 @@ func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.R
 	return reply
 }
 
+// awaitDescribed is awaitAll for responses that may be much larger than their requests. If possible it encodes them at
+// once, so that the server counts their memory while they are queued. merge must not block.
+func awaitDescribed(req *wire.Request, promised []*promise, merge func([]kmsg.Response) kmsg.Response) wire.Reply {
+	bodies := make([]kmsg.Response, len(promised))
+	for i, one := range promised {
+		select {
+		case <-one.Done():
+			bodies[i] = one.Value()
+		default:
+			return awaitAll(req, promised, merge)
+		}
+	}
+	return now(req, merge(bodies))
+}
+
 // clientOf says from where a request came, as groups tell of their members: the host in Kafka's way, after a slash.
 func (h *Handlers) clientOf(req *wire.Request) machine.Client {
 	host := req.Conn.Remote.String()

@@ -29,7 +29,7 @@ func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) w
 			rejected := []kmsg.ConsumerGroupDescribeResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
 			return &kmsg.ConsumerGroupDescribeResponse{Groups: rejected}
 		})
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitDescribed(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]

@@ -30,7 +30,7 @@ func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Rep
 			rejected := []kmsg.DescribeGroupsResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
 			return &kmsg.DescribeGroupsResponse{Groups: rejected}
 		})
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitDescribed(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrDescribeGroupsResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.DescribeGroupsResponse).Groups[0]

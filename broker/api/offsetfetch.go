@@ -60,7 +60,7 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 		}
 		answers.add(h.options.Groups.Fetch(&one, request.RequireStable))
 	}
-	return awaitAll(req, answers.promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitDescribed(req, answers.promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrOffsetFetchResponse()
 		for i, body := range bodies {
 			one := body.(*kmsg.OffsetFetchResponse).Groups[0]

@@ -22,7 +22,7 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 	c := h.caller(req)
 	names, promised := h.describeEach(c, request.GroupIDs, h.options.Groups.ShareDescribe,
 		func(err error) kmsg.Response { return shareDescribeRefused(err, "") })
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitDescribed(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		response := kmsg.NewPtrShareGroupDescribeResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.ShareGroupDescribeResponse).Groups[0]

@@ -31,7 +31,7 @@ func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wi
 			rejected := []kmsg.StreamsGroupDescribeResponseGroup{{ErrorCode: int16(kafka.CodeOf(err))}}
 			return &kmsg.StreamsGroupDescribeResponse{Groups: rejected}
 		})
-	return awaitAll(req, promised, func(bodies []kmsg.Response) kmsg.Response {
+	return awaitDescribed(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.StreamsGroupDescribeResponse).Groups[0]

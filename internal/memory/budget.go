@@ -21,6 +21,8 @@ const (
 type Budget struct {
 	// The ledgers bound what stays in memory between requests.
 	Groups, Transactions, FetchSessions, ShareSessions *Ledger
+	// Waiting counts the large requests that wait for records, or behind a request that does.
+	Waiting *Ledger
 
 	work      *Pool
 	oversized *Pool // the turn of the one reservation that may exceed a user's share
@@ -40,7 +42,7 @@ func NewBudget(bytes int64) *Budget {
 	state := min(max(bytes, minState), maxState)
 	return &Budget{
 		Groups: NewLedger(state), Transactions: NewLedger(state / 2),
-		FetchSessions: NewLedger(state / 2), ShareSessions: NewLedger(state / 2),
+		FetchSessions: NewLedger(state / 2), ShareSessions: NewLedger(state / 2), Waiting: NewLedger(state / 2),
 		work: NewPool(bytes), oversized: NewPool(1), users: map[string]*share{},
 	}
 }

@@ -68,6 +68,13 @@ func (l *Ledger) add(user string, bytes int64) {
 	}
 }
 
+// Exceeded reports whether the accounts of one user alone exceed the limit.
+func (l *Ledger) Exceeded(user string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.byUser[user] > l.limit
+}
+
 // Used is the sum of all accounts.
 func (l *Ledger) Used() int64 {
 	l.mu.Lock()
