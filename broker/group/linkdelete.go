@@ -47,24 +47,28 @@ func (c Copy) removeDeleted(ctx context.Context, offsets []SourceOffset) error {
 	})
 }
 
-// removeDeletedShare removes a share group that was never used here, if the source has deleted all its start offsets.
-func (c Copy) removeDeletedShare(r *registry, s *slot, starts []SourceOffset) (removed bool, err error) {
+// removeDeletedShare removes a share group if the source has deleted all its start offsets, and else returns those to
+// store. A group that was used here keeps all.
+func (c Copy) removeDeletedShare(r *registry, s *slot, starts []SourceOffset) (
+	rest []SourceOffset, removed bool, err error,
+) {
 	deleted := deletedIn(starts)
-	if len(deleted) == 0 || len(deleted) < len(starts) {
-		return false, nil
+	all, used := len(deleted) == len(starts), false
+	if len(deleted) == 0 || s.group == nil {
+		return starts, all && len(deleted) > 0, nil
 	}
-	if s.group == nil {
-		return true, nil
-	}
-	unused := s.inFlight == 0 && s.group.Summary().Empty
 	err = c.coordinator.eachShareState(c.shard, records.GroupPrefix(records.ShareState, c.group), func(one Committed) {
-		unused = unused && one.LeaderEpoch == sharestate.Copied &&
-			(one.Offset == sharestate.Undecided || deleted[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}])
+		copied, started := one.LeaderEpoch == sharestate.Copied, one.Offset != sharestate.Undecided
+		used = used || !copied && started
+		all = all && copied && (!started || deleted[kafka.TopicIDPartition{ID: one.TopicID, Partition: one.Partition}])
 	})
-	if err != nil || !unused {
-		return false, err
+	switch {
+	case err != nil || used:
+		return slices.DeleteFunc(slices.Clone(starts), func(one SourceOffset) bool { return one.Deleted }), false, err
+	case all && s.inFlight == 0 && s.group.Summary().Empty:
+		return nil, true, r.remove(s, nil, func(error) {})
 	}
-	return true, r.remove(s, nil, func(error) {})
+	return starts, false, nil
 }
 
 func deletedIn(offsets []SourceOffset) map[kafka.TopicIDPartition]bool {

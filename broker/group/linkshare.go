@@ -62,11 +62,12 @@ func (c Copy) StoreStarts(ctx context.Context, starts []SourceOffset) error {
 		} else if !isShare {
 			return nil // the name is in use here
 		}
-		if removed, err := c.removeDeletedShare(r, s, starts); removed || err != nil {
+		rest, removed, err := c.removeDeletedShare(r, s, starts)
+		if removed || err != nil {
 			return err
 		}
 		updates := share.Updates{}
-		for topic, starts := range c.byTopic(starts) {
+		for topic, starts := range c.byTopic(rest) {
 			maps.Copy(updates, c.planStarts(group, topic, starts, r.stateEpoch()))
 		}
 		steps := group.Store(updates)

@@ -49,6 +49,10 @@ func (t *task) status(ctx context.Context, link *image.Link) Status {
 	if s.Groups, err = t.Groups(asking, t.name); err != nil && len(linked) > 0 {
 		s.Warnings = append(s.Warnings, Warning{Text: "groups: " + err.Error()})
 	}
+	if len(linked) > 0 && slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Rewound && !g.Here }) {
+		s.Warnings = append(s.Warnings, Warning{Text: "some groups would repeat records here, because their offsets are " +
+			"beyond the end of their leader epoch; `firn link check " + t.name + "` names them"})
+	}
 	s.summarize()
 	return s
 }

@@ -77,6 +77,9 @@ func (r *Report) Copied(topic image.Heading, partition int32, decided bool) int6
 	}
 	end := r.HighWatermark
 	if decided {
+		if r.Stop == image.StopDiverged {
+			return 0 // the source has other records at some of these offsets
+		}
 		end -= r.Unchecked
 		for _, open := range r.Open {
 			end = min(end, open.FirstOffset)

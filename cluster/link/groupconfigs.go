@@ -121,6 +121,12 @@ func (p *pass) followGroup(ctx context.Context, id string, theirs map[string]str
 	return problems
 }
 
+// RejectedGroupConfigs returns why this cluster does not accept some settings that a group has at the source.
+func RejectedGroupConfigs(configs map[string]source.Config, broker settings.BrokerLookup) []string {
+	_, rejected := planGroupConfigs(nil, groupOverrides(configs), broker)
+	return rejected
+}
+
 func groupOverrides(configs map[string]source.Config) map[string]string {
 	overrides := map[string]string{}
 	for name, config := range configs {

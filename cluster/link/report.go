@@ -28,6 +28,7 @@ type Report struct {
 	// Unchecked offsets below HighWatermark were committed while Open was read, which may lack their transactions.
 	Unchecked int64
 
+	CutEpoch  kafka.LeaderEpoch // in a promoted partition, of the last copied batch
 	LastEpoch kafka.LeaderEpoch // of the last batch, or -1
 	Producers []int64           // that have written transactions
 	Discard   string            // why a sealed topic cannot drop what was written since its promotion

@@ -134,7 +134,7 @@ func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) 
 	case topic.Link.Is(image.LinkEnding):
 		return conflict("it is being promoted")
 	case r.discardsSchemas(topic):
-		err, r.again = r.checkSchemasReplacement(ctx, topic), append(r.again, topic)
+		err, r.again = r.checkSchemasReplacement(ctx, topic, found), append(r.again, topic)
 	case r.change.CopyAnew && (named || stopped || !topic.Linked()):
 		if err = r.checkReplacement(topic); err == nil {
 			err = r.checkSource(ctx, topic)

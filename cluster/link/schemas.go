@@ -1,11 +1,14 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -26,19 +29,44 @@ func (r *resumption) discardsSchemas(topic image.Heading) bool {
 }
 
 // checkSchemasReplacement allows a new copy in an archive too, where the registry's topic is compacted as at the
-// source. That requires the source to have the same topic still.
-func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.Heading) error {
+// source. That requires the source to have the same topic still, with all that was copied.
+func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.Heading, found logs) error {
 	if err := r.checkSource(ctx, topic); err != nil {
 		return err
 	}
 	switch same := topic.Link.SourceCluster == r.link.SourceCluster && !replaced(topic, r.metadata.Topic(topic.Name)); {
 	case !same && !r.change.CopyAnew:
 		return conflict("the source has another topic of that name; --copy-anew replaces the copy")
-	case same && !topic.Linked():
+	case same && !topic.Linked() && topic.Link.Keep:
+		if err := r.checkSchemasAtSource(ctx, topic, found); err != nil {
+			return err
+		}
 		topic.Link = new(*topic.Link)
 		topic.Link.Keep = false
 	}
 	return r.checkReplacement(topic)
+}
+
+// checkSchemasAtSource checks that the source has not lost schemas that archived records may need.
+func (r *resumption) checkSchemasAtSource(ctx context.Context, topic image.Heading, found logs) error {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	tp, topics := kafka.TopicPartition{Topic: topic.Name}, []image.Heading{topic}
+	if found[tp] == nil || len(topic.Link.Cuts) == 0 {
+		return conflictError(noReport(tp))
+	}
+	copied := &Report{End: topic.Link.Cuts[0].Offset, LastEpoch: found[tp].CutEpoch}
+	view := sourceView{ends: r.readEnds(ctx, r.link, topics)}
+	view.epochEnds = r.source(r.link).EpochEnds(ctx, logs{tp: copied}.lastEpochs(topics, view.ends))
+	start := r.source(r.link).Offsets(ctx, []kafka.TopicPartition{tp}, source.Start)[tp]
+	if err := cmp.Or(view.ends[tp].Err, view.epochEnds[tp].Err, start.Err); err != nil {
+		return sourceError(err)
+	}
+	if copied.End > found[tp].Start &&
+		(start.Value.Offset > found[tp].Start || view.ends[tp].Value.Offset < copied.End || view.diverges(tp, copied)) {
+		return conflict("it keeps schemas that the source has lost (--keep); resume the other topics by name")
+	}
+	return nil
 }
 
 // checkSchemasUnused rejects discarding schemas while the link's topics keep records that may have their ids.

@@ -80,6 +80,8 @@ type Group struct {
 	// Behind is how long newer offsets than the stored ones have waited for the copy, and HeldBy some of its topics.
 	Behind time.Duration
 	HeldBy []string
+	// Rewound means that an offset is copied as the end of its leader epoch, which is lower.
+	Rewound bool
 }
 
 // Transaction is a transaction of the source in one partition.

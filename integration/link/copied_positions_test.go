@@ -17,6 +17,7 @@ func TestAShareGroupSkipsNothingInAPartitionWithoutAStartOffset(t *testing.T) {
 
 func TestACopiedOffsetSkipsNothingAfterAnUncleanElectionAtTheSource(t *testing.T) {
 	run(t, func(w *world) {
+		w.MayEndWith("link_incomplete")
 		w.linkSixOrders()
 		w.source.NewEpoch()
 		w.source.Write("orders", 0, "x y z")

@@ -109,3 +109,37 @@ func TestTheIDsOfLostSchemasAreSkippedAfterTheLinkIsDeleted(t *testing.T) {
 		w.Equal("the next id", w.target.registerType("string"), 10_002)
 	})
 }
+
+func TestADiscardKeepsTheArchivedSchemasThatTheSourceHasLost(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		runStandby(t, true, func(w *world) {
+			w.MayEndWith("link_source_written")
+			lose := w.checkpointSource()
+			w.source.registerType("long")
+			w.awaitCopied("_schemas")
+			w.promote()
+			w.target.registerType("float")
+			if lose(); replaced {
+				w.source.registerType("string")
+				w.source.registerType("bytes")
+			}
+			w.Rejected(w.resumeLink(link.Change{Discard: true}), kafka.PolicyViolation, "--keep")
+			w.Equal("schema 2", w.target.askRegistry(http.MethodGet, "/schemas/ids/2/schema", ""), `"long"`)
+		})
+	}
+}
+
+func TestADiscardKeepsSchemasUnderALegalHold(t *testing.T) {
+	runStandby(t, true, func(w *world) {
+		w.MayEndWith("link_truncated")
+		w.drill()
+		w.target.Write("t", 0, "own")
+		for _, held := range []string{"_schemas", "t"} {
+			w.Must(w.target.Alter(held, "firn.hold", "true"))
+			w.Rejected(w.resumeLink(link.Change{Discard: true}), kafka.PolicyViolation, "hold")
+			w.Must(w.target.Alter(held, "firn.hold", "false"))
+		}
+		w.Must(w.resumeLink(link.Change{Discard: true}))
+		w.awaitSourceSchemas()
+	})
+}

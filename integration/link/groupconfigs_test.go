@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -65,11 +66,15 @@ func TestGroupSettingsThatCannotBeCopiedAreReported(t *testing.T) {
 		w.source.configureGroup("workers", "share.auto.offset.reset=earliest", "share.delivery.count.limit=20")
 		w.awaitGroupSettings("workers", "share.auto.offset.reset:earliest")
 		w.Eventually("a warning", func() any { return strings.Contains(fmt.Sprint(w.status().Warnings), "count.limit") }, true)
+		w.target.expectFindings("old", view.LinkOptions{}, "warning group-settings workers", "warning share-groups workers",
+			"info topics orders")
 		rewrite(w, func(_ *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse) {
 			if first := &response.Resources[0]; first.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
 				first.ErrorCode, first.Configs = kerr.GroupAuthorizationFailed.Code, nil
 			}
 		})
+		w.target.expectFindings("old", view.LinkOptions{}, "warning group-settings workers", "warning share-groups workers",
+			"info topics orders")
 		w.expectWarning(w.promote(), "lacks DescribeConfigs")
 		w.awaitGroupSettings("workers", "share.auto.offset.reset:earliest")
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -46,6 +47,27 @@ func (r *run) checkGroups(ctx context.Context) {
 		}
 	}
 	r.checkGroupTopics(ctx, inputs)
+	r.checkGroupSettings(ctx)
+}
+
+func (r *run) checkGroupSettings(ctx context.Context) {
+	const code = "group-settings"
+	ids, _ := r.client.ConfiguredGroups(ctx) // checkGroups reports an incomplete list
+	ids = slices.DeleteFunc(ids, func(id string) bool { return id == "" || !r.selection.Group(id) })
+	for id, read := range r.client.GroupConfigs(ctx, ids) {
+		switch {
+		case errors.Is(read.Err, kafka.InvalidRequest): // the source has no group settings
+		case errors.Is(read.Err, kafka.GroupAuthorizationFailed):
+			r.add(kind{Warning, code, "The link may not read the settings of these groups",
+				r.grant("DescribeConfigs on them")}, id)
+		case read.Err != nil:
+			r.add(kind{Warning, code, "Reading the settings of these groups failed", ""}.because(read.Err), id)
+		}
+		for _, reason := range link.RejectedGroupConfigs(read.Value, r.Layers(r.image).Lookup) {
+			r.add(kind{Warning, code, "A setting of these groups is not copied: " + reason,
+				"Change it at the source, or change its limit here."}, id)
+		}
+	}
 }
 
 // checkProducers reports open transactions, and returns the ranges of the source's producer ids. Range 0 is always

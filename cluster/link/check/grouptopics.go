@@ -24,6 +24,7 @@ func (r *run) checkGroupTopics(ctx context.Context, commits map[string][]source.
 		r.add(kind{Warning, "not-checked", "Listing the topics of groups failed", ""}.because(err), "groups")
 		return
 	}
+	r.checkGroupEpochs(ctx, metadata, commits)
 	behind := r.topicsBehind(ctx, metadata)
 	for group, offsets := range commits {
 		inputs := map[string]bool{}
@@ -65,6 +66,23 @@ func (r *run) topicsBehind(ctx context.Context, metadata *source.Metadata) []str
 		behind := ends.Behind(r.Image(), found, func(string) bool { return false })
 		if len(behind) == 0 || waited || retry.Sleep(ctx, catchUpWait) != nil {
 			return behind
+		}
+	}
+}
+
+// checkGroupEpochs reports the groups whose offsets the link moves back.
+func (r *run) checkGroupEpochs(ctx context.Context, metadata *source.Metadata, commits map[string][]source.Commit) {
+	selected := map[string]source.Result[[]source.Commit]{}
+	for group, offsets := range commits {
+		selected[group] = source.Result[[]source.Commit]{Value: slices.DeleteFunc(slices.Clone(offsets),
+			func(commit source.Commit) bool { return !r.selection.Topic(commit.Topic) })}
+	}
+	r.client.Resolve(ctx, metadata, selected)
+	for group, result := range selected { // an unavailable partition has its own finding
+		if source.AnyRewound(result.Value) {
+			r.add(kind{Warning, "groups-repeat", "These groups have offsets beyond the end of their leader epoch, and " +
+				"continue here at that end. Either the source has lost records, or their client commits an outdated epoch",
+				"If the source had no unclean election, stop them and commit their offsets there without an epoch."}, group)
 		}
 	}
 }

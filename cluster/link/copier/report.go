@@ -17,7 +17,7 @@ func (c *Copier) Reports(request link.ReportRequest) (reports []link.Report) {
 		topic, _ := img.HeadingByID(id)
 		for i := int32(0); topic.Has(i); i++ {
 			if p, err := c.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: i}); err == nil {
-				if report, leads := c.report(p, request.Flush); leads {
+				if report, leads := c.report(p, topic.Link, request.Flush); leads {
 					reports = append(reports, report)
 				}
 			}
@@ -26,7 +26,7 @@ func (c *Copier) Reports(request link.ReportRequest) (reports []link.Report) {
 	return reports
 }
 
-func (c *Copier) report(p *replica.Partition, flush bool) (link.Report, bool) {
+func (c *Copier) report(p *replica.Partition, state *image.TopicLink, flush bool) (link.Report, bool) {
 	r := link.Report{Partition: p.ID(), LeaderEpoch: p.LeaderEpoch(), SourceEnd: -1}
 	log, err := p.Log()
 	if err != nil || p.CheckLeader(r.LeaderEpoch) != nil {
@@ -43,6 +43,9 @@ func (c *Copier) report(p *replica.Partition, flush bool) (link.Report, bool) {
 	r.Start, r.HighWatermark, r.End = log.ShownStartOffset(), log.HighWatermark(), log.EndOffset()
 	r.Unchecked = max(r.HighWatermark-checked, 0)
 	r.Settled = r.HighWatermark == r.End && p.Settled(r.LeaderEpoch)
+	if index := int(r.Partition.Partition); state.Is(image.LinkOpen) && index < len(state.Cuts) {
+		r.CutEpoch = log.EpochAt(state.Cuts[index].Offset - 1)
+	}
 	if flush && r.HighWatermark < r.End {
 		log.RequestFlush()
 	}

@@ -70,6 +70,15 @@ func (w *waits) resume(key waitKey, now wait) wait {
 	return first
 }
 
+// ofMembers returns the wait of the members that repeat a lookup, or that were just admitted.
+func (w *waits) ofMembers(lookup group.Lookup) (wait, bool) {
+	one, found := w.get(keyOf(lookup))
+	if !found {
+		one, found = w.get(joinedKey(lookup.Group))
+	}
+	return one, found && (lookup.Members || lookup.Share)
+}
+
 func joinedKey(id string) waitKey { return waitKey{group: id, members: true} }
 
 func (w *waits) put(key waitKey, one wait) {
@@ -127,7 +136,13 @@ func (f *Follower) readOwnEnds(ctx context.Context, img *image.Image, l *image.L
 	if err != nil {
 		return nil, false, err
 	}
-	stores := streamsTopics(lookup, topicsOf(img, l, state, metadata.Topics))
+	stores := topicsOf(img, l, state, metadata.Topics)
+	for _, from := range metadata.Topics { // Kafka Streams creates its missing topics before it asks for offsets
+		if topic, exists := img.Heading(from.Name); exists && topic.Link == nil && state.takes(l, &from) {
+			stores = append(stores, from.Name)
+		}
+	}
+	stores = streamsTopics(lookup, stores)
 	return link.ReadEnds(ctx, client, img, metadata, slices.Concat(inputs, stores)), len(stores) > 0, nil
 }
 
@@ -146,7 +161,9 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 	first := waits.resume(key, now)
 	outdated := !slices.Equal(first.offsets, offsets)
 	found := f.watch(ctx, lookup, &first, &now, outdated)
-	switch {
+	switch rest := withoutStopped(offsets, now.behind, found); {
+	case !stateful && lookup.HasCopy && len(rest) < len(offsets): // the stored offsets count, as in a paused topic
+		return f.awaitCopy(ctx, img, l, lookup, rest)
 	case len(now.behind) == 0:
 		first = now
 	case len(first.behind) == 0 && outdated && (stateful || !first.renewed):
@@ -166,6 +183,14 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 		holdBack(lookup.Group, offsets, nil, found, nil)
 	}
 	return offsets, nil
+}
+
+// withoutStopped omits the offsets in topics that are behind and will not catch up.
+func withoutStopped(offsets []group.SourceOffset, behind []string, found reports) []group.SourceOffset {
+	stopped := stoppedTopics(found)
+	return slices.DeleteFunc(slices.Clone(offsets), func(one group.SourceOffset) bool {
+		return stopped[one.Topic] && slices.Contains(behind, one.Topic)
+	})
 }
 
 // watch notes what two waits are behind, after giving the copy a moment.

@@ -160,7 +160,7 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 		if known || there.count > 0 || there.members && members > 0 {
 			groups[id] = link.Group{
 				Group: id, Share: status.Share || there.share, Here: status.Here || members > 0, ActiveHere: members > 0,
-				ActiveAtSource: there.members || time.Since(there.movedAt) < activeFor,
+				ActiveAtSource: there.members || time.Since(there.movedAt) < activeFor, Rewound: there.rewound,
 			}
 		}
 	}))

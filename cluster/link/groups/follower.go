@@ -54,6 +54,8 @@ type Follower struct {
 	mu      sync.Mutex // a leaf
 	links   map[identity]*linkState
 	stopped bool
+	// diverged are the partitions that have reported a divergence, and were not verified since.
+	diverged map[kafka.TopicIDPartition]bool
 }
 
 // identity distinguishes a link from an earlier one of the same name.
@@ -87,6 +89,7 @@ func New(options Options) *Follower {
 		options: options, changed: make(chan struct{}, 1), links: map[identity]*linkState{},
 		lookups: make(chan func(context.Context), maxAwaited+maxOptional),
 		awaited: limit.NewGate(maxAwaited), optional: limit.NewGate(maxOptional),
+		diverged: map[kafka.TopicIDPartition]bool{},
 	}
 	groupsRPC.Serve(options.Brokers, f.serve)
 	return f

@@ -113,6 +113,9 @@ func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link,
 	if read.err != nil {
 		return nil, read.err
 	}
+	if first, waits := f.stateOf(l).waits.ofMembers(lookup); waits && read.absent {
+		read.offsets = slices.Clone(first.offsets) // the source has deleted the group after it moved here
+	}
 	return f.awaitCopy(ctx, img, l, lookup, slices.DeleteFunc(read.offsets, func(one group.SourceOffset) bool {
 		return lookup.Topics != nil && !slices.Contains(lookup.Topics, one.Topic)
 	}))

@@ -39,6 +39,7 @@ type survey struct {
 type sourceGroup struct {
 	share, listed, members bool
 	absent                 bool      // the source has confirmed that it has no offsets
+	rewound                bool      // see source.Commit
 	count                  int       // of its offsets in the link's topics
 	sum                    int64     // of those offsets
 	movedAt                time.Time // when the sum last changed
@@ -114,6 +115,9 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	maps.Copy(readings, f.read(ctx, l, byKind[true], true, source.CommitQuery{}))
 	f.readFirstOffsets(ctx, l, seen, readings, final)
 	seen.note(readings, state.seen.Load())
+	for id := range state.waits.current() { // it may have moved here
+		delete(copied, id)
+	}
 	f.addDeleted(ctx, l, readings, copied)
 	if taken := seen.snapshot(readings, copies); len(taken.groups) > 0 {
 		if taken.ends, err = f.readAllEnds(ctx, img, l); err == nil {
@@ -163,6 +167,7 @@ func (s *survey) note(readings map[string]reading, before *survey) {
 	for id, read := range readings {
 		one, last := s.groups[id], before.groups[id]
 		one.absent, one.count, one.movedAt = read.absent, len(read.offsets), last.movedAt
+		one.rewound = source.AnyRewound(read.commits)
 		for _, offset := range read.offsets {
 			one.sum += offset.Offset
 		}

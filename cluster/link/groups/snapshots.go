@@ -62,13 +62,28 @@ func topicsOf(img *image.Image, l *image.Link, state *linkState, from []source.T
 		}
 	}
 	for _, topic := range from {
-		_, exists := img.Heading(topic.Name)
-		if !exists && l.Active() && state.selection.Topic(topic.Name) && !slices.Contains(l.Deleted, topic.Name) &&
-			(topic.Link == "" || l.Chain) {
+		if _, exists := img.Heading(topic.Name); !exists && state.takes(l, &topic) {
 			names = append(names, topic.Name)
 		}
 	}
 	return names
+}
+
+// takes reports whether a link is meant to start copying a topic of its source.
+func (s *linkState) takes(l *image.Link, topic *source.Topic) bool {
+	return l.Active() && s.selection.Topic(topic.Name) && !slices.Contains(l.Deleted, topic.Name) &&
+		(topic.Link == "" || l.Chain)
+}
+
+// stoppedTopics returns the topics in which the copy of a partition has stopped.
+func stoppedTopics(found reports) map[string]bool {
+	stopped := map[string]bool{}
+	for tp, r := range found {
+		if r.Stop != "" {
+			stopped[tp.Topic] = true
+		}
+	}
+	return stopped
 }
 
 // readAllEnds needs an image from before the offsets were read, or it might miss a forced promotion.
@@ -91,7 +106,20 @@ func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
 			topics = append(topics, topic)
 		}
 	}
-	return link.Collect(ctx, f.options.Metadata.Image, f.options.Brokers, topics, link.ReportRequest{Flush: true})
+	found := link.Collect(ctx, f.options.Metadata.Image, f.options.Brokers, topics, link.ReportRequest{Flush: true})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, r := range found {
+		switch {
+		case r.Stop == image.StopDiverged:
+			f.diverged[r.Partition] = true
+		case r.Verified:
+			delete(f.diverged, r.Partition)
+		case f.diverged[r.Partition]: // a leader forgets it when the topic is paused or sealed
+			r.Stop = image.StopDiverged
+		}
+	}
+	return found
 }
 
 // withSnapshot adds a snapshot to a queue. A full one keeps its oldest, so that a slow copy still passes some.
@@ -218,7 +246,7 @@ func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[str
 		return &backlog{}
 	}
 	b := &backlog{since: queue[0].at, topics: f.behind(img, queue[0], found, always), groups: map[string][]string{}}
-	uncopied := f.behind(img, queue[0], found, never)
+	uncopied, stopped := f.behind(img, queue[0], found, never), stoppedTopics(found)
 	for id, one := range newest {
 		ahead, reads := false, map[string]bool{}
 		for _, offset := range one.offsets {
@@ -229,12 +257,12 @@ func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[str
 		}
 		b.groups[id] = nil
 		for _, topic := range uncopied {
-			if reads[topic] || link.IsStreamsTopic(id, topic) {
+			if reads[topic] && !stopped[topic] || link.IsStreamsTopic(id, topic) {
 				b.groups[id] = append(b.groups[id], topic)
 			}
 		}
 	}
-	if len(uncopied) == 0 && len(b.groups) > 0 && time.Since(b.since) > longestTransaction {
+	if len(uncopied)+len(stopped) == 0 && len(b.groups) > 0 && time.Since(b.since) > longestTransaction {
 		b.problem = "their offsets have waited over 15 minutes for an open transaction; end it at the source"
 	}
 	return b

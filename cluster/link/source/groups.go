@@ -73,6 +73,7 @@ type Commit struct {
 	Offset   int64
 	Metadata string
 	Pending  bool // a transaction is about to replace the offset, which is therefore not reported
+	Rewound  bool // Resolve has moved it back to the end of its leader epoch
 
 	epoch    kafka.LeaderEpoch // of the last consumed record, or -1
 	finished bool              // a share group has no lag

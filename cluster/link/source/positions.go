@@ -36,14 +36,19 @@ func (c *Client) Resolve(ctx context.Context, metadata *Metadata, groups map[str
 		read, asked := ends[partitionEpoch{tp, commit.epoch}]
 		if commit.Offset < 0 {
 			read, commit.Offset = starts[tp], starts[tp].Value.Offset
-		} else if asked && read.Value.Offset >= 0 {
-			commit.Offset = min(commit.Offset, read.Value.Offset)
+		} else if asked && read.Value.Offset >= 0 && read.Value.Offset < commit.Offset {
+			commit.Offset, commit.Rewound = read.Value.Offset, true
 		}
 		if read.Err != nil {
 			return fmt.Errorf("validate its offset in %s: %w", tp, read.Err)
 		}
 		return nil
 	})
+}
+
+// AnyRewound reports whether Resolve has moved one of the offsets back.
+func AnyRewound(commits []Commit) bool {
+	return slices.ContainsFunc(commits, func(commit Commit) bool { return commit.Rewound })
 }
 
 // eachCommit visits the offsets in known partitions, with their current leader epochs. An error fails the group.
