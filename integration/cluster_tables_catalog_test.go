@@ -96,3 +96,24 @@ func TestATableWithMisfitsStaysIncompleteUntilTheyAreAccepted(t *testing.T) {
 		c.awaitTable(1, "t", "incomplete", "")
 	})
 }
+
+func TestATableWithASecondColumnIsIncompleteUntilThatIsChosen(t *testing.T) {
+	inCluster(t, 1, 1, nil, func(c *cluster) {
+		c.begin(1)
+		c.createTopic("t", 1, map[string]string{
+			"firn.export.table": "web.t", "firn.export.interval.ms": "1000", "firn.export.schema": "infer", "firn.export.rewrite.max.bytes": "1",
+		})
+		for _, value := range []string{`{"price":10}`, `{"price":9.99}`} {
+			must(t, c.client().ProduceSync(c.context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+			c.sleep(15 * time.Second)
+		}
+		c.restart(1)
+		c.sleep(15 * time.Second)
+		c.awaitTable(1, "t", "incomplete", "wrong results")
+		c.expectResponse(1, "GET /api/v1/topics/t/table", 200, "price, price_2", "firn.export.type.changes=add")
+		c.expectResponse(1, "GET /api/v1/health", 200, "tables_misfits")
+		c.expectResponse(1, "GET /metrics", 200, `firn_export_misfits{topic="t"} 1`)
+		c.configure(1, "t", "firn.export.type.changes=add")
+		c.awaitTable(1, "t", "current", "")
+	})
+}
