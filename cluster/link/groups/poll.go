@@ -128,12 +128,14 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	return seen
 }
 
+// MaxOffsets bounds the offsets that one request names. A source that runs firn limits the memory of a request.
+const MaxOffsets = 20_000
+
 // readFirstOffsets asks again for the groups that exist without any offset. Their first ones may be pending, which the
 // source reports only for named partitions.
 func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *survey, readings map[string]reading,
 	final map[string]bool,
 ) {
-	const maxOffsets = 100_000 // in one response
 	partitions, _ := f.partitionsOf(f.options.Metadata.Image(), l, slices.Sorted(maps.Keys(final)))
 	if len(partitions) == 0 {
 		return
@@ -141,7 +143,7 @@ func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *su
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(readings)), func(id string) bool {
 		return !readings[id].absent || !seen.groups[id].listed || seen.groups[id].share
 	})
-	for chunk := range slices.Chunk(ids, max(maxOffsets/len(partitions), 1)) {
+	for chunk := range slices.Chunk(ids, max(MaxOffsets/len(partitions), 1)) {
 		maps.Copy(readings, f.read(ctx, l, chunk, false, source.CommitQuery{Partitions: partitions}))
 	}
 }
