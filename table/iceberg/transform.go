@@ -52,7 +52,7 @@ func NewTransform(text, source string) (Transform, error) {
 	var types []string
 	switch name {
 	case transformIdentity, Void:
-		types, t.result = append(hashed, Boolean), source
+		types, t.result = slices.Concat(hashed, []string{Boolean}), source
 	case transformBucket:
 		types = hashed
 	case transformTruncate:
@@ -60,7 +60,7 @@ func NewTransform(text, source string) (Transform, error) {
 	case transformYear, transformMonth:
 		types = slices.Concat(instants, []string{Date})
 	case transformDay:
-		types, t.result = append(instants, Date), Date
+		types, t.result = slices.Concat(instants, []string{Date}), Date
 	case transformHour:
 		types = instants
 	}
