@@ -247,6 +247,7 @@ func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[str
 	}
 	b := &backlog{since: queue[0].at, topics: f.behind(img, queue[0], found, always), groups: map[string][]string{}}
 	uncopied, stopped := f.behind(img, queue[0], found, never), stoppedTopics(found)
+	awaited := f.behind(img, queue[len(queue)-1], found, never) // a consumer gets the newest offsets
 	for id, one := range newest {
 		ahead, reads := false, map[string]bool{}
 		for _, offset := range one.offsets {
@@ -256,7 +257,7 @@ func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[str
 			continue
 		}
 		b.groups[id] = nil
-		for _, topic := range uncopied {
+		for _, topic := range awaited {
 			if reads[topic] && !stopped[topic] || link.IsStreamsTopic(id, topic) {
 				b.groups[id] = append(b.groups[id], topic)
 			}
