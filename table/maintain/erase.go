@@ -77,6 +77,12 @@ func Erase(ctx context.Context, catalog iceberg.Catalog, erasure Erasure) (rows 
 		if err := e.removeRows(ctx); err != nil {
 			return 0, fmt.Errorf("rewrite files: %w", err)
 		}
+		// Expiry misses the manifests of those commits if the catalog lists only the current snapshot, as Nessie does.
+		more, err := e.Abandon(ctx)
+		if err != nil {
+			return 0, err
+		}
+		orphans = slices.Compact(slices.Sorted(slices.Values(append(orphans, more...))))
 		if sealed, err = e.seal(ctx); err != nil {
 			return 0, fmt.Errorf("rewrite manifests: %w", err)
 		}
@@ -97,7 +103,8 @@ func checkErasable(t *iceberg.Table) error {
 	// Nessie reports false unless the property is set, and does not show its references in the table.
 	if sharesFiles(t.Metadata) && t.Properties["nessie.commit.id"] != "" {
 		return errors.New("Nessie protects the table's files: set its property gc.enabled=true until the erasure is " +
-			"done. The table then becomes unreadable in Nessie's other branches, tags and earlier commits")
+			"done. The table then becomes unreadable in Nessie's other branches, tags and earlier commits. If other " +
+			"engines have written to it, also run Nessie's garbage collector")
 	}
 	if sharesFiles(t.Metadata) {
 		return errors.New("the table's property gc.enabled is false, so its files must not be deleted: set it to true " +
