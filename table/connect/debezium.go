@@ -73,6 +73,7 @@ func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 func (e *Event) apply(op []byte) (setsRow bool, err error) {
 	switch string(op) {
 	case `"c"`, `"r"`, `"u"`:
+		e.Snapshot = string(op) == `"r"`
 		return true, nil
 	case `"d"`:
 	case `"t"`:

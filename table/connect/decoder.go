@@ -25,6 +25,8 @@ type Event struct {
 	Record columns.Record
 	// Truncate is set if the source table was emptied.
 	Truncate bool
+	// Snapshot is set if the row was read, and not changed.
+	Snapshot bool
 	// Unavailable lists the fields that have Debezium's placeholder for an unchanged value.
 	Unavailable []string
 	// Processed is when Debezium processed the event, in Unix nanoseconds, or 0.

@@ -34,6 +34,11 @@ func (f *Field) Initial() (value []byte, known bool) {
 	return f.Default, true
 }
 
+// MayBeSerial reports whether the field is described as PostgreSQL's serial is, which is as NOT NULL DEFAULT 0.
+func (f *Field) MayBeSerial() bool {
+	return f.Required && string(f.Default) == "0" && (f.Column.Type == columns.Int || f.Column.Type == columns.Long)
+}
+
 // Shape returns the shape of a resolved schema, or nil if that is nil.
 func (s *Schema) Shape() *Shape {
 	if s == nil {

@@ -90,6 +90,9 @@ func IsFrom(source, topic string, key []byte) (is, known bool) {
 	return is, is || bytes.Count(routed, []byte(".")) >= 2 // the router can also be told to shorten the name
 }
 
+// IsRouted reports whether a decoded key names its source table.
+func IsRouted(key []byte) bool { return member(key, routedField) != nil }
+
 func inTopicName(c rune) rune {
 	if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '-' {
 		return c

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/maintain"
 	"github.com/firnlog/firn/table/rewrite"
+	"github.com/firnlog/firn/table/upsert"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -37,6 +39,9 @@ type erasing struct {
 	last      *Plan
 	lost      Marks
 	epochEnds map[int32]EpochEnd // of Epochs
+
+	mu      sync.Mutex                  // guards the field below
+	cleared map[string][]columns.Misfit // the marks of erased rows, by the path of their file
 }
 
 // Erase removes records from the table of a request's topic: their rows and dead letters, all earlier snapshots,
@@ -46,7 +51,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if last, _, err := e.Table.Last(ctx); last == nil {
 		return 0, err
 	}
-	x := &erasing{Export: e, Erasure: erasure}
+	x := &erasing{Export: e, Erasure: erasure, cleared: map[string][]columns.Misfit{}}
 	if x.last, err = e.Table.committed(); err != nil {
 		return 0, err
 	}
@@ -69,6 +74,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	}
 	rows, err = maintain.Erase(ctx, e.Table.Catalog, maintain.Erasure{
 		ID: erasure.ID, OtherRows: letters, Filter: x.filter, Abandon: e.Table.abandon, Summary: wholePosition,
+		Amend: x.clearMarks,
 	})
 	if err != nil {
 		return 0, err
@@ -134,6 +140,16 @@ func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg
 	if err != nil {
 		return 0, nil, err
 	}
+	if x.last.Layout.Upserts() && len(MisfitsOf(table)) > 0 {
+		cleared, err := upsert.ClearedBy(ctx, table, &file, *x.last.Columns.Of(columns.Headers),
+			func(row int64) bool { return erased.Has(row) && !omitted.Has(row) })
+		if err != nil {
+			return 0, nil, err
+		}
+		x.mu.Lock()
+		x.cleared[file.Path] = cleared
+		x.mu.Unlock()
+	}
 	for row := range file.Rows {
 		if erased.Has(row) {
 			omitted.Add(row)
@@ -144,6 +160,17 @@ func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg
 	}.Without(ctx, table, []iceberg.DataFile{file},
 		func(context.Context, *iceberg.DataFile) (*rewrite.Positions, error) { return omitted, nil })
 	return erased.Len(), rest, err
+}
+
+// clearMarks implements maintain.Erasure.Amend.
+func (x *erasing) clearMarks(change *iceberg.Change, table *iceberg.Table) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, file := range change.Remove {
+		if cleared := x.cleared[file.Path]; len(cleared) > 0 {
+			addMisfits(change, table, cleared)
+		}
+	}
 }
 
 // findRows reads only the columns that identify a record.

@@ -64,16 +64,20 @@ func (p *Plan) newRepair() *rewrite.Repair {
 // has missed, and those from before the table opted in.
 func (e *Export) repair(ctx context.Context, result *Result) error {
 	t := e.Table
-	if !result.Layout.followsValues() || t.loaded == nil || t.loaded.Current() == nil {
+	if result.Layout.Schema == SchemaRaw || t.loaded == nil || t.loaded.Current() == nil {
 		return nil
 	}
 	mark, counted := repairMarkOf(t.loaded)
-	if counted && !slices.ContainsFunc(MisfitsOf(t.loaded), isInOther) {
+	clean := mark.basis != countedOnly && !slices.ContainsFunc(MisfitsOf(t.loaded), isInOther)
+	if counted && (clean || !result.Layout.followsValues()) {
 		return nil
 	}
 	plan, err := t.committed()
-	if err != nil || plan == nil || plan.newRepair() == nil {
+	if err != nil || plan == nil {
 		return err
+	}
+	if plan.newRepair() == nil {
+		return e.countOther(ctx, plan)
 	}
 	now := repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
 	if now == mark || now == t.repaired {

@@ -52,3 +52,22 @@ func TestATableKeepsItsMisfitsUntilARepairOrARollback(t *testing.T) {
 	w.rollBack(broken)
 	has(3)
 }
+
+func TestValuesThatAnEarlierReleaseLeftInOtherAreCountedWithoutARepair(t *testing.T) {
+	for value, want := range map[string]int64{`{"n":1.5}`: 1, `{"none":null,"empty":[]}`: 0} {
+		w := inferredTable(t, Layout{TypeChanges: TypesOther}, `{"n":1}`)
+		w.add(0, value)
+		w.export()
+		_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), map[string]string{keyMisfits: "", keyRepaired: ""})
+		must(t, err)
+		files := w.keys("data/")
+		for range 2 {
+			w.export()
+			same(t, CountMisfits(MisfitsOf(w.table())), want)
+		}
+		same(t, w.keys("data/"), files)
+		w.request.Layout.TypeChanges = TypesRewrite
+		w.export()
+		w.checkInOther(0)
+	}
+}

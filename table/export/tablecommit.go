@@ -120,7 +120,7 @@ func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 	change.Summary[keyFrom] = p.Table.From.String()
 	if p.Table.Previous == "" {
 		change.Properties[keyStart] = p.Table.From.String()
-		if p.Layout.followsValues() { // its misfits are counted from the start
+		if p.Layout.Schema != SchemaRaw { // its misfits are counted from the start
 			change.Properties[keyRepaired] = repairMark{}.String()
 		}
 	}

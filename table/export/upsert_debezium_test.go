@@ -221,7 +221,6 @@ func TestARequiredPartitionColumnKeepsItsLargeValueWhileADefaultIsFilled(t *test
 }
 
 func TestAnErasedRowIsNoLongerCounted(t *testing.T) {
-	t.Skip("known limit: an erasure does not take its rows off the counts, so the table stays incomplete")
 	w := newDebeziumWorld(t, SchemaInfer)
 	w.put(0, "k", `{"op":"u","after":{"note":"__debezium_unavailable_value"}}`)
 	w.export()
@@ -231,4 +230,59 @@ func TestAnErasedRowIsNoLongerCounted(t *testing.T) {
 	must(t, err)
 	same(t, rows, int64(1))
 	w.checkCounted("")
+}
+
+func TestAnErasureKeepsTheCountOfOtherRows(t *testing.T) {
+	w := newDebeziumWorld(t, SchemaInfer)
+	w.request.Layout.Deletes = ""
+	for _, keys := range [][]string{{"k", "stays"}, {"k"}} {
+		for _, key := range keys {
+			w.put(0, key, `{"op":"u","after":{"note":"__debezium_unavailable_value"}}`)
+		}
+		w.export()
+	}
+	_, err := w.process(w.bucket).Erase(t.Context(), w.wanted(),
+		Erasure{ID: "e", Ends: []int64{3}, Selects: func(_ int32, _ int64, key []byte) bool { return string(key) == "k" }})
+	must(t, err)
+	w.checkCounted("placeholder note 1")
+}
+
+func TestARenamedFieldOfAProtobufPrimaryKeyIsCounted(t *testing.T) {
+	w := newDebeziumWorld(t, "")
+	registry := w.useRegistry()
+	value := registry.Avro("events-value", `{"type":"record","name":"Envelope","fields":[{"name":"after","type":`+
+		typedtest.Record(orderV1)+`},{"name":"op","type":"string"}]}`)
+	for _, step := range [][2]string{{"int32 id", ""}, {"int64 id", ""}, {"int64 number", "unapplied kafka_key 1"}} {
+		key := registry.Add("events-key", "PROTOBUF", `syntax = "proto3"; message Key { `+step[0]+` = 1; }`)
+		w.put(0, key+"\x00\x08\x01", value(fields{"op": "u", "after": fields{"n": 1, "note": "a"}}))
+		w.export()
+		w.checkCounted(step[1])
+	}
+}
+
+func TestAColumnThatMayBeSerialIsFilledOnlyOnceAnEventHasZero(t *testing.T) {
+	const serial = `,{"field":"more","type":"int32","optional":false,"default":0}`
+	w := newDebeziumWorld(t, SchemaConnect)
+	send := func(key, field, after string) {
+		w.put(0, key, connectValue(`{"field":"after","type":"struct","fields":[{"field":"note","type":"string"}`+field+`]}`,
+			`{"op":"c","source":{"lsn":7,"table":"x"},"after":`+after+`}`))
+		w.export()
+	}
+	send("a", "", `{}`)
+	first := w.table().Current()
+	send("b", serial, `{"more":2}`)
+	w.checkColumn("more", "int: - 2")
+	w.checkCounted("unapplied more 1")
+	send("c", serial, `{"more":0}`)
+	for range 2 {
+		w.checkColumn("more", "int: 0 2 0")
+		w.checkCounted("")
+		for name, file := range w.files(".parquet") {
+			if live, _ := w.listed(); strings.Contains(string(file), "firn.uncertain") && strings.Contains(fmt.Sprint(live), name) {
+				t.Errorf("%s keeps a mark", name)
+			}
+		}
+		w.rollBack(first)
+		w.export()
+	}
 }

@@ -61,7 +61,7 @@ func (f *historyFile) write(ctx context.Context, h upsert.History) error {
 func (t *Table) forgetRemovals(ctx context.Context) error {
 	file := t.historyFile()
 	h, err := file.read(ctx)
-	if h.Removals = nil; err != nil {
+	if h.Removals, h.Scattered = nil, false; err != nil {
 		return err
 	}
 	return file.write(ctx, h)

@@ -38,6 +38,8 @@ type Erasure struct {
 	Abandon func(ctx context.Context) ([]string, error)
 	// Summary returns the values for a snapshot that will have no ancestors.
 	Summary func(*iceberg.Table) (map[string]string, error)
+	// Amend may add to the summary and the properties of each change. It may be nil.
+	Amend func(*iceberg.Change, *iceberg.Table)
 }
 
 type erasureState struct {
@@ -144,7 +146,9 @@ func (e *eraser) update(ctx context.Context, rows int64, decide func(*iceberg.Ta
 		state := e.state(t)
 		state.Rows += rows
 		change.Properties = state.property()
-		change.Summary, err = e.Summary(t)
+		if change.Summary, err = e.Summary(t); err == nil && e.Amend != nil {
+			e.Amend(change, t)
+		}
 		return change, err
 	})
 	return err

@@ -17,6 +17,8 @@ type Repair struct {
 	Declared bool
 	// Needs, unless it is nil, receives what the columns reject.
 	Needs columns.Needs
+	// CountOnly has Survey count all files, and each row that a repair would change as one more misfit.
+	CountOnly bool
 
 	// Moved counts the rows that have gained values, and Misfits the values that stay.
 	Moved   int64
@@ -99,6 +101,9 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 				return err
 			}
 			moved, kinds := file.Apply(rows)
+			if moved && r.CountOnly {
+				r.Misfits = columns.AddMisfit(r.Misfits, columns.Misfit{Field: columns.OtherFields, Values: 1, Fits: columns.JSON})
+			}
 			if changes = changes || moved; kinds != 0 && see != nil {
 				see(Leftover{
 					Other: rows.Bytes(cell(columns.Other)), Kinds: kinds,
@@ -107,7 +112,7 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 			}
 			return nil
 		})
-		if changes {
+		if changes && !r.CountOnly {
 			changed = append(changed, in.listed)
 		} else {
 			r.end(file)

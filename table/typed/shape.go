@@ -12,12 +12,13 @@ import (
 // shapes are those of a type as a key, and of the row in it as Debezium's envelope.
 type shapes struct{ key, row func() *connect.Shape }
 
-// keyShape is nil unless the format says which fields are required.
+// keyShape describes a primary key in Avro or Protobuf, which does not say that its fields are required.
 func (r *root) keyShape() *connect.Shape {
-	if r.avro == nil {
-		return nil
+	shape := shapeOf(r.fields(false), r.avro)
+	for i := 0; r.avro == nil && i < len(shape.Fields); i++ {
+		shape.Fields[i].Required = true
 	}
-	return shapeOf(r.fields(false), r.avro)
+	return shape
 }
 
 func (r *root) rowShape() *connect.Shape {

@@ -13,10 +13,11 @@ type alteration struct {
 	// before is the first event after it. It is nil if all rows in question are earlier.
 	before *place
 	// initial is an encoded row with the field's value in earlier rows, or nil if that is unknown.
-	initial []byte
-	reused  bool // earlier rows may have the value of a dropped column
-	missed  bool // the value is known, but has no column
-	unsure  bool // a null may be the database's
+	initial   []byte
+	reused    bool // earlier rows may have the value of a dropped column
+	missed    bool // the value is known, but has no column
+	unsure    bool // a null may be the database's
+	confirmed bool // an earlier run may have marked the field, because the value was not known yet
 }
 
 // tableAlterations are those of a source table that the table's rows do not have yet.
@@ -46,12 +47,12 @@ func (c *Changes) settleAlterations() {
 			t.follow(o, s.place, c.isNewField)
 		}
 	}
-	if c.IgnoreAlterations {
+	if c.settleZeros(); c.IgnoreAlterations {
 		return
 	}
 	for i := range c.origins.list {
 		if o := &c.origins.list[i]; o.row != nil {
-			o.alterations = c.alterationsAfter(o)
+			o.alterations = append(o.alterations, c.alterationsAfter(o)...)
 		}
 	}
 	for _, source := range slices.Sorted(maps.Keys(c.history.Tables)) {
@@ -61,7 +62,7 @@ func (c *Changes) settleAlterations() {
 			list = append(list, alteration{field: wholeRow, before: t.Rekeyed})
 		}
 		for _, name := range slices.Sorted(maps.Keys(t.Fields)) {
-			if f := t.Fields[name]; c.isNew(f.Added) {
+			if f := t.Fields[name]; c.isNew(f.Added) || c.isNew(f.Zero) {
 				list = c.appendAddition(list, name, f, f.Added)
 			}
 		}
@@ -92,9 +93,9 @@ func (c *Changes) alterationsAfter(o *origin) (list []alteration) {
 
 // appendAddition appends the alteration for an added column, unless earlier rows are right as they are.
 func (c *Changes) appendAddition(list []alteration, name string, f *sourceField, before *place) []alteration {
-	added := alteration{field: name, before: before, reused: f.Reused}
+	added := alteration{field: name, before: before, reused: f.Reused, confirmed: f.Zero != nil}
 	switch {
-	case f.Unknown:
+	case f.Unknown, f.Serial && f.Zero == nil:
 	case f.Declared != nil:
 		added.initial = c.rowWith(name, *f.Declared, f.Initial)
 		added.missed = added.initial == nil
@@ -173,6 +174,9 @@ func (c *Changes) alter(v *version, alterations []alteration) (changed bool) {
 			changed = v.doubt(a.field) || changed
 		case c.layout.agree(v.row, c.nulls, a.field):
 			v.row, changed = c.layout.combine(v.row, a.initial, []string{a.field}), true
+			if at := v.indexOf(a.field); at >= 0 && a.confirmed {
+				v.absent[at].state = found
+			}
 		case a.reused:
 			changed = v.doubt(a.field) || changed
 		}

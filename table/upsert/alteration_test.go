@@ -63,7 +63,31 @@ func TestALargeValueOfPostgreSQLIsNeverNull(t *testing.T) {
 	}
 }
 
-func TestATruncationRemovesRowsFromBeforeItsTableWasRenamed(t *testing.T) {
-	t.Skip("known limit: events do not tell a renamed table from another shard in the same topic")
-	withEachCut(t, "", "", emitting(0, "old", "", "k", "c", `{}`), emitting(0, "new", "", "", "t", "null"))
+// The events are also those of a new shard beside an idle one, whose rows must not be removed.
+func TestATruncationMarksRowsFromBeforeItsTableWasRenamed(t *testing.T) {
+	old, later := emitting(0, "old", "", "k", "c", `{}`), emitting(1, "new", "", "l", "c", `{}`)
+	truncate := emitting(0, "new", "", "", "t", "null")
+	withEachCut(t, "k=", "unapplied kafka_key 1", old, truncate)
+	withEachCut(t, "k=", "unapplied kafka_key 1", old, later, truncate, truncate)
+	withEachCut(t, "k= m=", "", old, later, emitting(0, "old", "", "m", "c", `{}`), truncate)
+	const routed = `{"__dbz__physicalTableIdentifier":"db.public.old"}`
+	withEachCut(t, routed+"=", "", emitting(0, "old", "", routed, "c", `{}`), truncate)
+}
+
+func TestARowThatAForgottenRemovalMayFollowIsMarked(t *testing.T) {
+	r := parseRemovals(nil)
+	for n := range maxRemovals + 1 {
+		r.add([]byte(id(n)), place{Timestamp: int64(100 + n)})
+	}
+	for partition, want := range []string{"", "unapplied kafka_key 1"} {
+		l := newLake(t)
+		l.send(0, 1, "k", set("1"))
+		l.send(int32(partition), 2, "k", set("2"))
+		l.run()
+		l.options.History.Removals = r.encode()
+		l.send(1, 50, id(0), set("1"))
+		l.send(1, 200, "recent", set("1"))
+		l.run()
+		l.expectCounts(want)
+	}
 }

@@ -57,6 +57,7 @@ type Changes struct {
 	identity    identity
 	history     History
 	origins     origins
+	spans       map[string]*nameSpan
 	truncations []truncation
 	pending     []tableAlterations
 	settled     bool // the history has the run's schemas and truncations
@@ -86,7 +87,7 @@ func New(options Options) *Changes {
 	}
 	c := &Changes{
 		Options: options, layout: newLayout(options.Columns), rows: columns.NewRows(options.Columns, options.Topic),
-		history: options.History.writable(),
+		history: options.History.writable(), spans: map[string]*nameSpan{},
 		origins: origins{index: map[originID]int{}, previous: map[string]sighting{}},
 		moves:   moves{byOldKey: map[string][]int{}}, holeEnds: map[int32]int64{}, sourceHeader: []byte(sourceHeader),
 	}
@@ -113,6 +114,7 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 	v.place = place{record.Partition, record.Offset, record.Timestamp, event.Processed}
 	v.remove()
 	v.holeEnd = c.holeBefore(v.place)
+	c.seeName(event, v.place)
 	switch {
 	case event.Truncate:
 		c.addTruncation(truncation{string(event.Source), v.place})
@@ -128,6 +130,7 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 			return reason, nil
 		}
 		v.row, v.origin = c.layout.appendRow(v.row, c.rows), c.origins.see(event, v.place, c.rows)
+		c.seeZeros(&c.origins.list[v.origin], v.place)
 	}
 	if len(event.Unavailable) > 0 {
 		c.noteUnavailable(event)

@@ -67,7 +67,7 @@ func emitting(partition int32, table, fields, key, op, after string) func(*lake)
 }
 
 func TestATruncationRemovesOnlyTheRowsOfItsSourceTable(t *testing.T) {
-	withEachCut(t, "k=1 later=1", "", emitting(0, "y", "", "k", "c", `{"a":"1"}`), emitting(1, "x", "", "l", "c", kept),
+	withEachCut(t, "k=1 later=1", "", emitting(0, "y", "", "k", "c", `{"a":"1"}`), emitting(1, "x", "", "l", "r", kept),
 		emitting(0, "x", "", "", "t", "null"), emitting(1, "x", "", "later", "c", `{"a":"1"}`))
 }
 

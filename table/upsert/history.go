@@ -18,12 +18,19 @@ type History struct {
 	// Removals has the hash of the key, the partition and the timestamp of the newest removals.
 	Removals []byte `json:"removals,omitempty"`
 	// NewFields has Options.NewFields of all runs. Rows from before the History lack them.
-	NewFields []string `json:"new_fields,omitempty"`
+	NewFields []string              `json:"new_fields,omitempty"`
+	Names     map[string]sourceName `json:"names,omitempty"` // by connect.Event.Source
+	// Scattered says that a key has had records in several partitions, so that a forgotten removal can matter.
+	Scattered bool `json:"scattered,omitempty"`
 }
 
 // writable returns a copy whose maps are not nil. It shares the tables.
 func (h *History) writable() History {
-	w := History{map[string]*sourceTable{}, map[int32]hole{}, map[int64]int64{}, h.Removals, slices.Clone(h.NewFields)}
+	w := History{
+		Tables: map[string]*sourceTable{}, Holes: map[int32]hole{}, Moves: map[int64]int64{}, Names: map[string]sourceName{},
+		Removals: h.Removals, NewFields: slices.Clone(h.NewFields), Scattered: h.Scattered,
+	}
+	maps.Copy(w.Names, h.Names)
 	maps.Copy(w.Tables, h.Tables)
 	maps.Copy(w.Holes, h.Holes)
 	maps.Copy(w.Moves, h.Moves)
@@ -58,16 +65,18 @@ func hashOf(key []byte) keyHash {
 type removals struct {
 	byKey  map[keyHash]place
 	newest int64 // timestamp
+	oldest int64
+	full   bool // earlier runs may have forgotten removals up to the oldest
 }
 
 func parseRemovals(stored []byte) removals {
-	r := removals{byKey: make(map[keyHash]place, len(stored)/removalBytes)}
+	r := removals{byKey: make(map[keyHash]place, len(stored)/removalBytes), full: len(stored) >= maxRemovals*removalBytes}
 	for ; len(stored) >= removalBytes; stored = stored[removalBytes:] {
 		p := place{
 			Partition: int32(binary.BigEndian.Uint32(stored[hashBytes:])),
 			Timestamp: int64(binary.BigEndian.Uint64(stored[hashBytes+4:])),
 		}
-		r.byKey[keyHash(stored)], r.newest = p, max(r.newest, p.Timestamp)
+		r.byKey[keyHash(stored)], r.newest, r.oldest = p, max(r.newest, p.Timestamp), p.Timestamp
 	}
 	return r
 }
@@ -80,6 +89,9 @@ func (r *removals) overrule(k *keys) bool {
 	p, removed := r.byKey[hashOf(k.key)]
 	return removed && !k.replaces(p)
 }
+
+// mayLack reports whether a removal after a record may have been forgotten.
+func (r *removals) mayLack(p place) bool { return r.full && p.Timestamp < r.oldest }
 
 func (r *removals) add(key []byte, p place) {
 	if r.byKey[hashOf(key)] = p; len(r.byKey) == 2*maxRemovals {

@@ -1,9 +1,12 @@
 package upsert
 
 import (
+	"context"
 	"slices"
 
 	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
 )
 
 // The headers that rows of Debezium's events get. Unlike columns, they need no change to a table's schema.
@@ -22,8 +25,9 @@ const (
 	uncertainAdvice = "the events do not show the value, because the column was renamed or added without a constant " +
 		"default, or compaction has removed updates: take an incremental snapshot of the rows with the header " +
 		uncertainHeader
-	wholeRowAdvice = "the primary key has other columns or types now, or a truncation may be meant for rows that do not " +
-		"name their source table: take an incremental snapshot, and delete the rows that keep the header " + uncertainHeader
+	wholeRowAdvice = "the primary key has other columns or types now, or a truncation or a forgotten removal may be " +
+		"meant for these rows: take an incremental snapshot or produce the keys again, and delete the rows that keep " +
+		"the header " + uncertainHeader
 )
 
 // The definition levels of a header's key and value.
@@ -91,6 +95,51 @@ func (c *Changes) mark(row []byte, fields []absent) []byte {
 		add(values, a.field, headerValueLevel)
 	}
 	return c.layout.appendRow(row[:0], c.rows)
+}
+
+// unmarkFound removes the marks of those fields of a.old that have got their values, and takes them off the counts.
+func (a *attempt) unmarkFound(marks []absent) {
+	for _, mark := range marks {
+		if mark.state != found {
+			continue
+		}
+		a.layout.put(a.rows, a.old.row)
+		names, values := &a.rows.Leaves[a.layout.headers], &a.rows.Leaves[a.layout.headers+1]
+		for i := len(names.Cells) - 1; i >= 0; i-- {
+			if s := stateOf(a.rows.Bytes(names.Cells[i])); s != found && string(a.rows.Bytes(values.Cells[i])) == mark.field {
+				names.Cells, values.Cells = slices.Delete(names.Cells, i, i+1), slices.Delete(values.Cells, i, i+1)
+				a.Cleared = countMarks(a.Cleared, []absent{{field: mark.field, state: s}}, -1)
+			}
+		}
+		a.old.row = a.layout.appendRow(a.old.row[:0], a.rows)
+		a.rows.Reset()
+	}
+}
+
+// ClearedBy returns Result.Cleared for the removal of some rows of a file.
+func ClearedBy(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile, headers columns.Column,
+	removes func(row int64) bool,
+) (cleared []columns.Misfit, _ error) {
+	schema := columns.Schema{headers}
+	r, err := rewrite.Open(ctx, table.Storage, file, schema)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	c := &Changes{layout: newLayout(schema), rows: columns.NewRows(schema, "")}
+	for row := range file.Rows {
+		if !r.Has(0) || !removes(row) {
+			continue
+		}
+		if err := r.Read(row, 0, len(c.rows.Leaves), c.rows); err != nil {
+			return nil, err
+		}
+		var old oldRow
+		c.readMarks(&old)
+		c.rows.Reset()
+		cleared = countMarks(cleared, old.absent, -1)
+	}
+	return cleared, nil
 }
 
 // countMarks adds a number to the misfits of those fields that lack their values.

@@ -29,9 +29,15 @@ func (a *attempt) merge(ctx context.Context) error {
 	m, removed := merger{attempt: a, cursor: cursor, more: cursor.Next()}, parseRemovals(a.history.Removals)
 	for k.next() {
 		wins, hadRow, err := m.replace(k)
+		a.history.Scattered = a.history.Scattered || len(k.last) > 1
 		switch {
-		case err != nil || !wins || !hadRow && removed.overrule(k):
+		case err != nil || !wins:
+		case !hadRow && removed.overrule(k):
+			a.history.Scattered = true
 		case len(k.last[0].row) > 0:
+			if !hadRow && a.history.Scattered && removed.mayLack(k.last[0].place) {
+				k.last[0].doubt(wholeRow)
+			}
 			err = a.write(ctx, k.last[0].row, k.last[0].absent)
 		case a.RememberRemovals:
 			removed.add(k.key, k.last[0].place)
@@ -57,7 +63,11 @@ func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
 			continue
 		}
 		hadRow = true
-		if m.before.decode(m.cursor.Value[addressBytes:]); len(k.last) == 0 || wins && !k.replaces(m.before.place) {
+		m.before.decode(m.cursor.Value[addressBytes:])
+		if m.RememberRemovals && len(k.last) > 0 && m.before.Partition != noPartition && !k.changesIn(m.before.Partition) {
+			m.history.Scattered = true
+		}
+		if len(k.last) == 0 || wins && !k.replaces(m.before.place) {
 			wins, err = false, m.removeIfVanished(k.witnesses)
 			continue
 		}

@@ -101,6 +101,7 @@ func (a *attempt) revise(ctx context.Context, file *oldFile, deleted, removed *r
 		}
 		if marked := len(a.old.absent); a.alter(&a.old.version, alterations) {
 			removed.Add(row)
+			a.unmarkFound(a.old.absent[:marked])
 			if err := a.write(ctx, a.old.row, a.old.absent[marked:]); err != nil {
 				return err
 			}

@@ -21,7 +21,9 @@ type originID struct {
 // origin is what the rows with one originID share.
 type origin struct {
 	originID
-	fields []string // the names that the table's columns have for row.Fields
+	fields  []string // the names that the table's columns have for row.Fields
+	serials []serialField
+	routed  bool // its keys name the source table
 
 	// These are set once all records are added.
 	truncations []place
@@ -54,9 +56,12 @@ func (s *origins) see(event *connect.Event, at place, rows *columns.Rows) int {
 	id := originID{string(event.Source), event.Row, event.Key}
 	index, known := s.index[id]
 	if !known {
-		o := origin{originID: id}
+		o := origin{originID: id, routed: len(id.source) > 0 && connect.IsRouted(event.Record.Key)}
 		for i := 0; id.row != nil && i < len(id.row.Fields); i++ {
 			o.fields = append(o.fields, rows.FieldOf(&event.Record, id.row.Fields[i].Column.Field))
+			if event.LSN != 0 && id.row.Fields[i].MayBeSerial() {
+				o.serials = append(o.serials, serialField{field: o.fields[i]})
+			}
 		}
 		index = len(s.list)
 		s.list, s.index[id] = append(s.list, o), index

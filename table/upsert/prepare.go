@@ -73,6 +73,7 @@ func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, e
 func (c *Changes) settle() {
 	if !c.settled {
 		c.settled = true
+		c.settleNames()
 		c.settleTruncations()
 		c.settleAlterations()
 		c.history.trimTables()

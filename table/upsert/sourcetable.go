@@ -31,6 +31,9 @@ type sourceField struct {
 	Unknown  bool            `json:"unknown,omitempty"`
 	Dropped  bool            `json:"dropped,omitempty"`
 	Reused   bool            `json:"reused,omitempty"` // a dropped column had the same name
+	// Serial says that Initial may stand for a sequence. Zero is an event that shows that it does not.
+	Serial bool   `json:"serial,omitempty"`
+	Zero   *place `json:"zero,omitempty"`
 }
 
 func (h *History) table(source string) *sourceTable {
@@ -89,7 +92,7 @@ func (t *sourceTable) follow(o *origin, at place, isNew func(field string) bool)
 			f.Initial, f.Declared = initial, &described.Column
 		}
 		if !first || isNew(name) {
-			f.Added = &at
+			f.Added, f.Serial = &at, len(o.serials) > 0 && described.MayBeSerial()
 		}
 		t.Fields[name], t.Changed = f, at
 	}

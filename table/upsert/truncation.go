@@ -28,6 +28,8 @@ func (c *Changes) settleTruncations() {
 		for _, t := range c.truncations {
 			if t.source == o.source || t.source == "" || o.source == "" {
 				o.truncations = append(o.truncations, t.place)
+			} else if !o.routed && c.history.mayBeRenamed(o.source, t.source) {
+				o.alterations = append(o.alterations, alteration{field: wholeRow})
 			}
 		}
 	}
@@ -53,7 +55,7 @@ func (c *Changes) truncates(old *oldRow) (certainly, perhaps bool) {
 		if is {
 			return true, false
 		}
-		perhaps = perhaps || !known
+		perhaps = perhaps || !known || c.history.mayBeRenamed(string(old.source), t.source) && !connect.IsRouted(old.key)
 	}
 	return false, perhaps
 }

@@ -1,0 +1,70 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/table/columns"
+	"github.com/firnlog/firn/table/datafile"
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/rewrite"
+)
+
+// maxCountedBytes of files are read to count values, so that an upgrade does not hold up a large table for long.
+const maxCountedBytes = 1 << 30
+
+// countedOnly is the basis of a mark that leaves all files for a repair to survey.
+const countedOnly = 1
+
+// countOther counts the values that an earlier release has left in "other", for a table that is not to be repaired.
+// Statistics only choose the files: "other" also has nulls and empty lists, which are no misfits.
+func (e *Export) countOther(ctx context.Context, plan *Plan) error {
+	t, other := e.Table, plan.Columns.Of(columns.Other)
+	if other == nil || other.ID == 0 {
+		return nil
+	}
+	if _, unreadable := datafile.Columns(t.loaded.Schema().Fields); unreadable != nil {
+		e.note("earlier values in the column other are not counted, because %s", unreadable)
+	} else if err := t.recount(ctx, plan, other); err != nil && !errors.Is(err, errStale) { // the next run tries again
+		return fmt.Errorf("%w: count the values in the column other: %w", ErrMaintenance, err)
+	}
+	return nil
+}
+
+func (t *Table) recount(ctx context.Context, plan *Plan, other *columns.Column) error {
+	live, err := liveFilesOf(ctx, t.loaded)
+	if err != nil {
+		return err
+	}
+	slices.Reverse(live.data) // types drift, so the newest files have the most
+	room, whole := int64(maxCountedBytes), true
+	files := live.where(func(f *iceberg.DataFile) bool {
+		if f.NullCounts[other.ID] >= f.Rows {
+			return false
+		}
+		if _, err := t.loaded.Storage.Key(f.Path); err != nil || !f.Plain() || room <= 0 || slices.ContainsFunc(
+			live.deletes[f.Path], func(d iceberg.DataFile) bool { return d.Content == iceberg.EqualityDeletes }) {
+			whole = false
+			return false
+		}
+		room -= f.Size
+		return true
+	})
+	count := &rewrite.Repair{Columns: plan.Columns, Declared: plan.Layout.Schema != SchemaInfer, CountOnly: true}
+	if _, err := count.Survey(ctx, t.loaded, files, live.deletes, nil); err != nil {
+		return err
+	}
+	if more := valuesIn(count.Misfits) - valuesIn(MisfitsOf(t.loaded)); more > 0 || more < 0 && whole {
+		if err := t.commitReplacement(ctx, &replacement{repair: count}); err != nil {
+			return err
+		}
+	}
+	mark := repairMark{t.loaded.Current().SequenceNumber, countedOnly}
+	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, map[string]string{keyRepaired: mark.String()})
+	if err == nil {
+		t.loaded = table
+	}
+	return err
+}
