@@ -286,3 +286,14 @@ func TestAColumnThatMayBeSerialIsFilledOnlyOnceAnEventHasZero(t *testing.T) {
 		w.export()
 	}
 }
+
+func TestASerialColumnInJSONSchemaIsCounted(t *testing.T) {
+	w := newDebeziumWorld(t, "")
+	registry := w.useRegistry()
+	for i, more := range []string{"", `,"more":{"type":"integer","default":0},"nullable":{"type":["null","integer"],"default":0}`} {
+		prefix := registry.Add("events-value", "JSON", `{"properties":{"after":{"properties":{"note":{"type":"string"}`+more+`}}}}`)
+		w.put(0, fmt.Sprint("k", i), prefix+`{"op":"c","source":{"lsn":7},"after":{"note":"a"}}`)
+		w.export()
+	}
+	w.checkCounted("unapplied more 1")
+}

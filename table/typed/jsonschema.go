@@ -163,6 +163,9 @@ func (c *jsonCompiler) object(node *jsontree.Object) *connect.Schema {
 	for _, name := range properties.Keys {
 		if field := c.compile(properties.Values[name]); field != nil {
 			field.Default = jsonDefault(objectIn(properties, name))
+			if field.Default != nil && objectIn(properties, name).String("type") == "integer" { // so it may be serial
+				field.Optional = []byte("false")
+			}
 			field.Field, s.Fields = name, append(s.Fields, field)
 		}
 	}
