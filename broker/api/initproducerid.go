@@ -28,13 +28,14 @@ func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Rep
 	if (owner.ID == txn.NoProducer.ID) != (owner.Epoch == txn.NoProducer.Epoch) {
 		return now(req, producerIDError(kafka.InvalidRequest, req.Version))
 	}
+	user := req.Conn.Principal()
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if request.TransactionalID == nil {
 			owner, err = h.idempotentProducer(ctx)
 		} else {
-			owner, err = h.options.Transactions.InitProducerID(ctx, *request.TransactionalID,
+			owner, err = h.options.Transactions.InitProducerID(ctx, user, *request.TransactionalID,
 				request.TransactionTimeoutMillis, owner)
 		}
 		if err != nil {

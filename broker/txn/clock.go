@@ -122,7 +122,7 @@ func (r *registry) forgetIdle(now time.Time) {
 	for id, e := range r.ids {
 		if e.State.idle() && e.committed.Load() >= e.end && now.Sub(e.touched) > idleTime {
 			delete(r.ids, id)
-			r.options.Memory.Set(&e.account, "", 0)
+			r.charge(e, 0)
 		}
 	}
 }

@@ -61,6 +61,8 @@ type Coordinator struct {
 	unused  unusedID
 	alarm   alarm
 	fullLog limit.Log
+	// allowances counts the same bytes as Options.Memory, to tell which users hold little.
+	allowances *memory.Ledger
 }
 
 // New makes a coordinator that leads nothing yet.
@@ -69,6 +71,7 @@ func New(options Options) *Coordinator {
 		options.Now = time.Now
 	}
 	c := &Coordinator{options: options, metrics: newMetrics(options.Registerer)}
+	c.allowances = memory.NewLedger(allowanceBytes)
 	c.fullLog = limit.Log{Lines: 1, Interval: time.Minute}
 	c.jobs.ready = make(chan struct{}, 1)
 	c.unused.wanted = make(chan struct{}, 1)
@@ -112,6 +115,7 @@ const parkTime = 100 * time.Millisecond
 
 // call is a request's turn at a transactional id.
 type call struct {
+	user    string // empty if unknown
 	id      string
 	event   func(Transaction) Decision
 	promise *Promise
@@ -120,7 +124,12 @@ type call struct {
 
 // serve gives an event its turn at a transactional id. It may be asked again after the markers of a transaction.
 func (c *Coordinator) serve(transactionalID string, event func(Transaction) Decision) *Promise {
-	cl := &call{id: transactionalID, event: event, promise: coordinator.NewPromise[Outcome]()}
+	return c.serveFor("", transactionalID, event)
+}
+
+// serveFor is serve for a request whose user is known.
+func (c *Coordinator) serveFor(user, transactionalID string, event func(Transaction) Decision) *Promise {
+	cl := &call{id: transactionalID, user: user, event: event, promise: coordinator.NewPromise[Outcome]()}
 	if transactionalID == "" {
 		cl.fail(kafka.InvalidRequest)
 		return cl.promise

@@ -37,10 +37,10 @@ func TestWhatIsNotServedIsRefused(t *testing.T) {
 			0: kafka.InvalidTransactionTimeout, -1: kafka.InvalidTransactionTimeout,
 			900001: kafka.InvalidTransactionTimeout, 900000: kafka.None,
 		} {
-			_, err := b.InitProducerID(t.Context(), "a", timeout, NoProducer)
+			_, err := b.InitProducerID(t.Context(), "alice", "a", timeout, NoProducer)
 			wantError(t, err, want)
 		}
-		_, err := b.InitProducerID(t.Context(), "", 1000, NoProducer)
+		_, err := b.InitProducerID(t.Context(), "alice", "", 1000, NoProducer)
 		wantError(t, err, kafka.InvalidRequest)
 		wantError(t, b.join("nobody", Producer{ID: 10}), kafka.InvalidProducerIDMapping)
 		wantError(t, b.join("nobody", NoProducer), kafka.InvalidProducerIDMapping)
@@ -94,7 +94,7 @@ func TestTX04TX07RequestsWaitForTheMarkers(t *testing.T) {
 		if waited := time.Since(before); waited != 3*parkTime {
 			t.Errorf("they waited %s", waited)
 		}
-		_, err := b.InitProducerID(t.Context(), "a", 1000, NoProducer)
+		_, err := b.InitProducerID(t.Context(), "alice", "a", 1000, NoProducer)
 		wantError(t, err, kafka.ConcurrentTransactions)
 
 		retry, soon := b.End("a", producer, true, versionEpochBump), b.End("a", next, false, versionEpochBump)
@@ -140,7 +140,7 @@ func TestTX05FailedFencesBurnNoEpochs(t *testing.T) {
 		wantError(t, b.join("a", producer), kafka.None)
 		b.journal.failWith(kafka.NotEnoughReplicas)
 		for range 100 {
-			_, err := b.InitProducerID(t.Context(), "a", 1000, NoProducer)
+			_, err := b.InitProducerID(t.Context(), "alice", "a", 1000, NoProducer)
 			wantError(t, err, kafka.CoordinatorNotAvailable)
 		}
 		time.Sleep(time.Hour) // its time is over, too
@@ -252,14 +252,14 @@ func TestATransactionOfTheFutureEndsInItsTime(t *testing.T) {
 func TestTX13OwnersBumpTheirEpoch(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		first := b.begin("a")
-		own, err := b.InitProducerID(t.Context(), "a", 1000, first)
+		own, err := b.InitProducerID(t.Context(), "alice", "a", 1000, first)
 		if err != nil || own != (Producer{ID: 10, Epoch: 1}) {
 			t.Errorf("bumped to %v, %v", own, err)
 		}
-		_, err = b.InitProducerID(t.Context(), "a", 1000, Producer{ID: 10, Epoch: 7})
+		_, err = b.InitProducerID(t.Context(), "alice", "a", 1000, Producer{ID: 10, Epoch: 7})
 		wantError(t, err, kafka.ProducerFenced)
 		second := b.begin("a")
-		_, err = b.InitProducerID(t.Context(), "a", 1000, own)
+		_, err = b.InitProducerID(t.Context(), "alice", "a", 1000, own)
 		wantError(t, err, kafka.ProducerFenced)
 		wantError(t, b.join("a", own), kafka.ProducerFenced)
 		wantError(t, b.join("a", second), kafka.None)
@@ -372,7 +372,7 @@ func TestTX08NoTransactionIsStuck(t *testing.T) {
 		wantError(t, await(t.Context(), joined).Err, kafka.None)
 		b.markers.failing(func(Marker) error { return kafka.NotLeaderOrFollower }) // the group coordinator is away
 		b.restart()
-		_, err := b.InitProducerID(t.Context(), "a", 1000, NoProducer)
+		_, err := b.InitProducerID(t.Context(), "alice", "a", 1000, NoProducer)
 		wantError(t, err, kafka.ConcurrentTransactions)
 		time.Sleep(time.Second)
 		b.markers.failing(nil)

@@ -238,7 +238,7 @@ func (b *broker) restart() {
 // begin begins a producer that must be welcome.
 func (b *broker) begin(id string) Producer {
 	b.t.Helper()
-	producer, err := b.InitProducerID(b.t.Context(), id, 1000, NoProducer)
+	producer, err := b.InitProducerID(b.t.Context(), "alice", id, 1000, NoProducer)
 	if err != nil {
 		b.t.Fatalf("begin a producer of %q: %v", id, err)
 	}

@@ -1,10 +1,15 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
+
+// allowanceBytes is the memory up to which a user's new ids count as established. The established ids of another user
+// can exceed the limit for new ones.
+const allowanceBytes = 1 << 20
 
 // sizeOf estimates the memory of a transactional id.
 func sizeOf(id string, t Transaction) int64 {
@@ -18,13 +23,20 @@ func sizeOf(id string, t Transaction) int64 {
 
 // admit rejects a new transactional id or further partitions if transactions have used up their memory. Ending a
 // transaction needs none.
-func (r *registry) admit(id string, e *entry, next Transaction) error {
-	err := r.options.Memory.Admit("", sizeOf(id, next)-e.account.Bytes(), e.ID != NoProducer.ID)
+func (r *registry) admit(cl *call, e *entry, next Transaction) error {
+	e.user = cmp.Or(e.user, cl.user)
+	established := e.ID != NoProducer.ID || !r.allowances.Exceeded(e.user)
+	err := r.options.Memory.Admit(e.user, sizeOf(cl.id, next)-e.account.Bytes(), established)
 	if err == nil {
 		return nil
 	}
 	if allowed, _ := r.fullLog.Allow(); allowed {
-		r.options.Logger.Warn("rejected a request because transactions cannot grow", "err", err)
+		r.options.Logger.Warn("rejected a request because transactions cannot grow", "user", e.user, "err", err)
 	}
 	return fmt.Errorf("transactions cannot grow, because %w: %w", err, kafka.CoordinatorNotAvailable)
+}
+
+func (r *registry) charge(e *entry, bytes int64) {
+	r.options.Memory.Set(&e.account, e.user, bytes)
+	r.allowances.Set(&e.allowance, e.user, bytes)
 }

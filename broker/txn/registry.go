@@ -27,6 +27,8 @@ type entry struct {
 	committed atomic.Int64 // the end of its newest record that is committed
 	touched   time.Time
 	account   memory.Account
+	allowance memory.Account
+	user      string    // who first initialized it since it was loaded; may be empty
 	deadline  time.Time // of a transaction that is going on
 	parked    []*call   // until the markers are written
 }
@@ -65,7 +67,7 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 func lost(shard *coordinator.Shard) {
 	r := shard.State.(*registry)
 	for _, e := range r.ids {
-		r.options.Memory.Set(&e.account, "", 0)
+		r.charge(e, 0)
 		for _, cl := range e.parked {
 			cl.parked.Stop()
 			cl.fail(fmt.Errorf("this broker is no longer the coordinator of %q: %w", cl.id, kafka.NotCoordinator))
@@ -95,7 +97,7 @@ func (t Transaction) timeout() time.Duration { return time.Duration(t.TimeoutMs)
 func (r *registry) keep(id string, e *entry) *entry {
 	e.touched = time.Now()
 	r.ids[id] = e
-	r.options.Memory.Set(&e.account, "", sizeOf(id, e.Transaction))
+	r.charge(e, sizeOf(id, e.Transaction))
 	return e
 }
 
@@ -128,7 +130,7 @@ func (r *registry) judge(cl *call) {
 	d := cl.event(e.Transaction)
 	switch {
 	case d.Write:
-		if err := r.admit(cl.id, e, d.Next); err != nil {
+		if err := r.admit(cl, e, d.Next); err != nil {
 			cl.fail(err)
 			return
 		}

@@ -11,8 +11,8 @@ import (
 
 // InitProducerID begins a producer of a transactional id and waits until it may (KIP-98, KIP-360). What another one has
 // begun is aborted. owner is the producer itself if it goes on after an error, else NoProducer. CONCURRENT_TRANSACTIONS
-// means that the end of a transaction takes longer than is worth waiting for.
-func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs int32, owner Producer,
+// means that the end of a transaction takes longer than is worth waiting for. The id's memory is charged to user.
+func (c *Coordinator) InitProducerID(ctx context.Context, user, id string, timeoutMs int32, owner Producer,
 ) (Producer, error) {
 	timeout := time.Duration(timeoutMs) * time.Millisecond
 	if id != "" && (timeout <= 0 || timeout > c.options.Config.MaxTimeout) {
@@ -21,7 +21,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 	}
 	unused, waited := NoProducer.ID, false
 	for {
-		outcome := await(ctx, c.serve(id, func(t Transaction) Decision {
+		outcome := await(ctx, c.serveFor(user, id, func(t Transaction) Decision {
 			return t.Initialize(Initialize{
 				TimeoutMs: timeoutMs, Owner: owner, UnusedID: unused, NowMs: c.nowMs(),
 				Outdated: c.options.ProducerIDs.outdated(t.ID),
