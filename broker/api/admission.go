@@ -79,9 +79,7 @@ func (h *Handlers) reserve(req *wire.Request, cost int64) (release func(), err e
 	if waiting := h.waitingBytes.Add(frame); waiting > frame && waiting > h.options.Memory.Size()/2 {
 		patience = 0
 	}
-	if req.Conn.Suspend != nil {
-		defer req.Conn.Suspend()()
-	}
+	defer suspend(req.Conn)()
 	ctx, cancel := context.WithTimeout(req.Conn.Context, patience)
 	defer cancel()
 	return h.options.Memory.Reserve(ctx, req.Conn.Principal(), cost)

@@ -9,10 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestALargeRequestHoldsItsReservationUntilItsResponse(t *testing.T) {
@@ -102,6 +105,27 @@ func TestDeadLettersAreShortAndCountAgainstTheMembersQuota(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		if letters := q.deadLetters(); len(letters) != 100 || len(letters[0]) > 600 {
 			t.Errorf("got %d letters: %.1000q", len(letters), letters)
+		}
+	})
+}
+
+// The server counts only encoded responses.
+func TestDescriptionsAreEncodedBeforeTheyAreQueued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, committed, resumed := newTestNode(t, nil), coordinator.NewPromise[kmsg.Response](), 0
+		n.raiseLevel(command.Level7)
+		n.conn.Suspend = func() func() { return func() { resumed++ } }
+		time.AfterFunc(time.Second, func() { committed.Resolve(new(kmsg.DescribeGroupsResponse)) })
+		reply := awaitDescribed(&wire.Request{Conn: n.conn}, []*promise{committed},
+			func(bodies []kmsg.Response) kmsg.Response { return bodies[0] })
+		if reply.Response == nil || resumed != 1 {
+			t.Errorf("a description that awaits a commit: %+v after %d suspensions", reply, resumed)
+		}
+		if reply = n.send(new(kmsg.DescribeShareGroupOffsetsRequest), 1); reply.Response == nil || resumed != 2 {
+			t.Errorf("share group offsets: %+v after %d suspensions", reply, resumed)
+		}
+		if awaitDescribed(&wire.Request{Conn: n.conn}, []*promise{coordinator.NewPromise[kmsg.Response]()}, nil).Wait == nil {
+			t.Error("a description whose commit stalls was not queued")
 		}
 	})
 }

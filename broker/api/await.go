@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"net"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,19 +44,46 @@ func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.R
 	return reply
 }
 
-// awaitDescribed is awaitAll for responses that may be much larger than their requests. If possible it encodes them at
-// once, so that the server counts their memory while they are queued. merge must not block.
+// describeWait bounds awaitDescribed while commits stall: a connection that is not read cannot be seen to close.
+const describeWait = 5 * time.Second
+
+// awaitDescribed is awaitAll for responses that may be much larger than their requests. It waits before the next
+// request is read, because the server counts a queued response only if it is encoded.
 func awaitDescribed(req *wire.Request, promised []*promise, merge func([]kmsg.Response) kmsg.Response) wire.Reply {
+	var stalled <-chan time.Time
+	if slices.ContainsFunc(promised, unresolved) {
+		stalled = time.After(describeWait)
+		defer suspend(req.Conn)()
+	}
 	bodies := make([]kmsg.Response, len(promised))
 	for i, one := range promised {
 		select {
 		case <-one.Done():
 			bodies[i] = one.Value()
-		default:
+		case <-stalled:
+			return awaitAll(req, promised, merge)
+		case <-req.Conn.Context.Done():
 			return awaitAll(req, promised, merge)
 		}
 	}
 	return now(req, merge(bodies))
+}
+
+func unresolved(p *promise) bool {
+	select {
+	case <-p.Done():
+		return false
+	default:
+		return true
+	}
+}
+
+// suspend lets a handler wait without holding back earlier responses, or the server's memory for its own.
+func suspend(conn *wire.Conn) (resume func()) {
+	if conn.Suspend == nil {
+		return func() {}
+	}
+	return conn.Suspend()
 }
 
 // clientOf says from where a request came, as groups tell of their members: the host in Kafka's way, after a slash.

@@ -48,13 +48,11 @@ func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Reques
 		named.described(described.Topics)
 		response.Groups = append(response.Groups, described)
 	}
-	if request.Version == 0 {
-		return now(req, response)
+	if request.Version > 0 { // waits here for the same reason as awaitDescribed
+		defer suspend(req.Conn)()
+		h.computeShareLags(req.Conn.Context, lags)
 	}
-	return later(req, func(ctx context.Context) kmsg.Response {
-		h.computeShareLags(ctx, lags)
-		return response
-	})
+	return now(req, response)
 }
 
 // shareOffsets is the state of one group, which a request reads only once.
