@@ -100,3 +100,28 @@ func TestRequestsThatWaitForMemoryAreAllServed(t *testing.T) {
 	}
 	clients.Wait()
 }
+
+func TestTheHTTPDescriptionOfAClassicGroupOmitsHiddenTopics(t *testing.T) {
+	node := startNode(t)
+	c := connect(t, node, admin)
+	c.startCoordinators(t)
+	c.must(t, apitest.CreateACLs("ALLOW alice DESCRIBE GROUP *", "ALLOW alice DESCRIBE TOPIC visible"))
+	var assignment kmsg.ConsumerMemberAssignment
+	for _, topic := range []string{"visible", "secret"} {
+		c.createTopic(t, topic, 1)
+		assignment.Topics = append(assignment.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: topic, Partitions: []int32{0}})
+	}
+	join := classicJoin("g", 10)
+	join.ProtocolType, join.RebalanceTimeoutMillis = "consumer", 600_000
+	member := c.must(t, join).(*kmsg.JoinGroupResponse)
+	c.must(t, &kmsg.SyncGroupRequest{
+		Version: 3, Group: "g", Generation: member.Generation, MemberID: member.MemberID, InstanceID: join.InstanceID,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member.MemberID, MemberAssignment: assignment.AppendTo(nil)}},
+	})
+	for user, partitions := range map[string]string{alice: `"partitions":1`, admin: `"partitions":2`} {
+		text := endpoint(node.HTTPAddr()).call(t, user, "GET /api/v1/groups/g", "").start
+		if !strings.Contains(text, "visible") || !strings.Contains(text, partitions) || strings.Contains(text, "secret") != (user == admin) {
+			t.Errorf("%s got %s", user, text)
+		}
+	}
+}

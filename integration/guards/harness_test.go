@@ -28,13 +28,37 @@ const admin, alice, nobody, password = "admin", "alice", "nobody", "s3cr3t"
 
 // startNode starts a node with all listeners, ACLs, and the budget that it has under a limit of 512 MiB.
 func startNode(t testing.TB, settings ...string) *firn.Node {
-	return firntest.Start(t, append([]string{
+	return firntest.Start(t, nodeSettings(settings...)...)
+}
+
+// startNodeWith is startNode with dependencies, which firntest does not take.
+func startNodeWith(t testing.TB, deps firn.Dependencies, settings ...string) *firn.Node {
+	cfg, err := firn.LoadConfig(firn.Sources{DataDir: t.TempDir(), Set: append(nodeSettings(settings...),
+		"firn.http.listener=127.0.0.1:0", "firn.log.dirs.reserve.bytes=0",
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, err := firn.Start(t.Context(), cfg, deps)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := node.Stop(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return node
+}
+
+func nodeSettings(settings ...string) []string {
+	return append([]string{
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "firn.registry.listener=127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule " +
 			`required user_admin="s3cr3t" user_alice="s3cr3t" user_nobody="s3cr3t";`,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
 		"auto.create.topics.enable=false", "queued.max.request.bytes=67108864",
-	}, settings...)...)
+	}, settings...)
 }
 
 // allocated returns the bytes that the process allocates during a call, including garbage.

@@ -22,13 +22,18 @@ func httpPatterns(t *testing.T) (patterns []string) {
 	return patterns
 }
 
-// httpRows are run in order. The node has no link, attachment or table, so their routes end after validation.
-func httpRows() []routeRow {
+// httpRows are run in order.
+func httpRows(o objects) []routeRow {
 	long, many := `"`+strings.Repeat("x", scaled(4_000_000))+`"`, func(element string) string { return numbered(element, scaled(49_000)) }
 	one := func(bodies ...string) []string { return bodies }
 	const acl, costly = `{"principal":"u@","operation":"READ","resource_type":"TOPIC","resource":"t"}`, `"(?:abcdefghijklmnopqrstuvwxyz){1000}"`
 	acls := one(`{"acls":[`+numbered(acl, scaled(10_000))+`]}`, `{"acls":[`+many(acl)+`]}`)
-	link, topics := one(`{"topics":`+costly+`}`, `{"topics":`+long+`}`), one(`{"topics":[`+many(`"t@"`)+`]}`)
+	from, store := `{"from":["`+o.source+`"],"topics":`, `{"url":"`+o.store+`","prefix":`
+	wide := `"remote|` + strings.ReplaceAll(numbered("t@", scaled(3000)), ",", "|") + `"`
+	link := one(from+wide+`}`, from+costly+`}`, from+long+`}`)
+	topics := one(`{"topics":[`+many(`"remote"`)+`]}`, `{"topics":[`+many(`"t@"`)+`]}`)
+	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
+	credential := `{"user":"u@","mechanism":"SCRAM-SHA-256","iterations":4096,"salt":"` + key + `","stored_key":"` + key + `","server_key":"` + key + `"}`
 	settings, keys := `{`+many(`"setting.@":"1"`)+`}`, one(strings.ReplaceAll(many("key-@"), ",", "\n"))
 	const confirm, filter, topic = "confirm=private", "regex=true&value=(?:a?b){1000}|", "topic=private"
 	const job = 64 // MiB for a route that has the topic's segments read or written
@@ -50,9 +55,9 @@ func httpRows() []routeRow {
 		{pattern: "DELETE /iceberg/", status: 403},
 		{pattern: "GET /iceberg/v1/config", stranger: 200},
 		{pattern: "GET /iceberg/v1/namespaces", stranger: 200},
-		{pattern: "GET /iceberg/v1/namespaces/{namespace}", status: 404, stranger: 404},
-		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables", status: 404, stranger: 404},
-		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables/{table}", status: 404, stranger: 404},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}", stranger: 404},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables", stranger: 404},
+		{pattern: "GET /iceberg/v1/namespaces/{namespace}/tables/{table}", stranger: 404},
 
 		{pattern: "POST /api/v1/acls", bodies: acls, allocates: 64},
 		{pattern: "GET /api/v1/acls", repeat: "principal=u1"},
@@ -65,18 +70,18 @@ func httpRows() []routeRow {
 		{pattern: "GET /api/v1/users"},
 		{pattern: "DELETE /api/v1/users/{name}", query: confirm},
 
-		{pattern: "POST /api/v1/attachments", bodies: one(`{"pattern":`+costly+`}`, `{"prefix":`+long+`}`), status: 400},
+		{pattern: "POST /api/v1/attachments", bodies: one(store+`"a.","pattern":`+wide+`}`, store+`"a.","pattern":`+costly+`}`, store+long+`}`)},
 		{pattern: "GET /api/v1/attachments"},
-		{pattern: "DELETE /api/v1/attachments/{cluster}", status: 400},
-		{pattern: "POST /api/v1/links/{name}", bodies: link, status: 400},
-		{pattern: "POST /api/v1/links/{name}/check", bodies: link, status: 400},
-		{pattern: "POST /api/v1/links/{name}/pause", bodies: topics, status: 404},
-		{pattern: "POST /api/v1/links/{name}/resume", bodies: topics, status: 404},
-		{pattern: "POST /api/v1/links/{name}/promote", bodies: topics, status: 404},
-		{pattern: "POST /api/v1/links/{name}/users", bodies: one(`{"credentials":[` + many(`{"user":"u@"}`) + `]}`), status: 404},
+		{pattern: "DELETE /api/v1/attachments/{cluster}"},
+		{pattern: "POST /api/v1/links/{name}/check", bodies: link},
+		{pattern: "POST /api/v1/links/{name}", bodies: link, allocates: 16}, // compiles the pattern and starts the copy
+		{pattern: "POST /api/v1/links/{name}/pause", bodies: topics},
+		{pattern: "POST /api/v1/links/{name}/resume", bodies: topics},
+		{pattern: "POST /api/v1/links/{name}/promote", bodies: topics},
+		{pattern: "POST /api/v1/links/{name}/users", bodies: one(`{"credentials":[`+numbered(credential, scaled(5000))+`]}`, `{"credentials":[`+many(`{"user":"u@"}`)+`]}`)},
 		{pattern: "GET /api/v1/links"},
-		{pattern: "GET /api/v1/links/{name}", status: 404},
-		{pattern: "DELETE /api/v1/links/{name}", status: 404},
+		{pattern: "GET /api/v1/links/{name}"},
+		{pattern: "DELETE /api/v1/links/{name}"},
 
 		{pattern: "POST /api/v1/topics", bodies: one(`{"name":"copy"}`, `{"name":"a","settings":`+settings+`}`, `{"name":`+long+`}`, `{"name":"a","partitions":2147483647}`)},
 		{pattern: "GET /api/v1/topics", stranger: 200},
@@ -84,7 +89,7 @@ func httpRows() []routeRow {
 		{pattern: "GET /api/v1/topics/{topic}/acls"},
 		{pattern: "GET /api/v1/topics/{topic}/groups"},
 		{pattern: "GET /api/v1/topics/{topic}/loss"},
-		{pattern: "GET /api/v1/topics/{topic}/table", status: 404},
+		{pattern: "GET /api/v1/topics/{topic}/table", name: "exported"},
 		{pattern: "GET /api/v1/topics/{topic}/settings"},
 		{pattern: "PATCH /api/v1/topics/{topic}/settings", bodies: one(`{"reset":["retention.ms"]}`, `{"set":`+settings+`}`, `{"reset":[`+many(`"retention.ms"`)+`]}`)},
 		{pattern: "POST /api/v1/topics/{topic}/partitions", bodies: one(`{"total":21}`, `{"total":2147483647}`)},
@@ -118,8 +123,8 @@ func httpRows() []routeRow {
 		{pattern: "GET /api/v1/restore", repeat: topic},
 		{pattern: "POST /api/v1/pins", query: "formats=packed", bodies: one(`{"topic":"private"}`, `{"topic":"private","partitions":[`+many(`{"partition":0}`)+`]}`)},
 		{pattern: "GET /api/v1/pins"},
-		{pattern: "POST /api/v1/pins/{id}", status: 404, stranger: 404},
-		{pattern: "DELETE /api/v1/pins/{id}", status: 404, stranger: 404},
+		{pattern: "POST /api/v1/pins/{id}"},
+		{pattern: "DELETE /api/v1/pins/{id}"},
 		{pattern: "GET /api/v1/compaction/{topic}"},
 		{pattern: "POST /api/v1/compaction/{topic}", repeat: "partition=0", allocates: job},
 		{pattern: "POST /api/v1/verify", query: "depth=listing", repeat: topic, allocates: job},
@@ -134,18 +139,18 @@ func httpRows() []routeRow {
 		{pattern: "GET /api/v1/erasures"},
 		{pattern: "GET /api/v1/erasures/{id}", status: 404},
 
-		{pattern: "POST /api/v1/undo/records/{topic}", bodies: one(`{"settings":` + settings + `}`), status: 404},
+		{pattern: "POST /api/v1/undo/records/{topic}", name: "trimmed", bodies: one(`{"settings":{"retention.ms":"-1"}}`, `{"settings":`+settings+`}`)},
 		{pattern: "DELETE /api/v1/topics/{topic}", query: confirm},
 		{pattern: "GET /api/v1/undo", stranger: 200},
-		{pattern: "POST /api/v1/undo/topics/{topic}", bodies: one(`{"as":` + long + `}`), status: 400},
-		{pattern: "POST /api/v1/undo/drop/{topic}", bodies: one(`{"topic_id":` + long + `}`), status: 404},
+		{pattern: "POST /api/v1/undo/topics/{topic}", name: "deleted", bodies: one(`{"as":"back","accept_loss":true}`, `{"as":`+long+`}`)},
+		{pattern: "POST /api/v1/undo/drop/{topic}", name: "dropped", bodies: one(`{}`, `{"topic_id":`+long+`}`)},
 	}
 }
 
 const plannedOffset = `{"topic":"private","partition":@,"committed":"-1","offset":"0"}`
 
 func TestNoHTTPRequestCostsMoreThanItsBound(t *testing.T) {
-	node := startNode(t, "firn.object.store=file://"+t.TempDir(), "firn.http.pprof=true", "firn.http.metrics.auth=true")
+	node := startNodeWith(t, withExporter(), "firn.object.store=file://"+t.TempDir(), "firn.http.pprof=true", "firn.http.metrics.auth=true")
 	api := endpoint(node.HTTPAddr())
 	c := connect(t, node, admin)
 	c.startCoordinators(t)
@@ -156,5 +161,6 @@ func TestNoHTTPRequestCostsMoreThanItsBound(t *testing.T) {
 	endpoint(node.RegistryAddr()).must(t, "POST /subjects/private/versions", schemaBody("PROTOBUF", `syntax="proto3"; message M { repeated M m = 1; }`))
 	expanding := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x00\x01\x00" + strings.Repeat("\x0a\x00", 200_000)))
 	api.must(t, "POST /api/v1/messages/private", `{"partition":0,"key":"a","value_encoding":"base64","value":"`+expanding+`"}`)
-	api.checkRoutes(t, httpPatterns(t), httpRows(), strings.NewReplacer("{partition}", "0", "{offset}", "0", "{field}", "value", "{cluster}", strings.Repeat("1", 32), "{id}", strings.Repeat("1", 32)))
+	o := api.createObjects(t, c)
+	api.checkRoutes(t, httpPatterns(t), httpRows(o), strings.NewReplacer("{partition}", "0", "{offset}", "0", "{field}", "value", "{cluster}", o.cluster, "{id}", o.pin))
 }

@@ -18,6 +18,7 @@ import (
 // routeRow says how to make a route of an HTTP listener work hard.
 type routeRow struct {
 	pattern string
+	name    string   // replaces private in the path
 	query   string   // is always sent
 	repeat  string   // a parameter that is also sent as often as a header allows
 	bodies  []string // the largest, deepest, most repeated and most referencing ones
@@ -108,11 +109,11 @@ func (e endpoint) checkRoutes(t *testing.T, patterns []string, rows []routeRow, 
 			t.Errorf("the row %s has no route", row.pattern)
 		}
 		for _, body := range append(generic[1:], row.bodies...) {
-			e.checkDenial(t, row, row.line(values, private), body)
+			e.checkDenial(t, row, row.line(values, cmp.Or(row.name, private)), body)
 		}
 	}
 	for _, row := range rows {
-		line, bodies := row.line(values, private), []string{""}
+		line, bodies := row.line(values, cmp.Or(row.name, private)), []string{""}
 		if row.bodies != nil {
 			bodies = slices.Concat(row.bodies, generic)
 		}
