@@ -117,8 +117,9 @@ func (j *judge) linkOmissions(link *view.Link, status string) {
 		"The source deleted records of "+gaps.topics.text("topic")+" before link "+link.Name+" had copied them.",
 		status+" shows the offsets. Raise `retention.ms` or `delete.retention.ms` at the source.")
 	j.find("link_truncated", view.Warning, truncated,
-		"The source lost records of "+truncated.topics.text("topic")+", so link "+link.Name+" truncated the {copy|copies}.",
-		status+" shows the offsets. Look for an unclean leader election at the source.")
+		"The source lacks records of "+truncated.topics.text("topic")+", so link "+link.Name+" truncated the {copy|copies}.",
+		status+" shows the offsets. Unless you ran `firn link resume --discard`, look for an unclean leader "+
+			"election at the source.")
 }
 
 func (j *judge) linkClients(link *view.Link) {
