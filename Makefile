@@ -158,9 +158,8 @@ LONG_UPSERTS := ^TestLong(Upserts|Debezium)
 long-iceberg-go: build ## read each kind of exported table with apache/iceberg-go
 	CGO_ENABLED=0 $(GO) -C integration/tools/iceberg test -count=1 ./...
 
-long-upserts: build iceberg kafka-lib debezium $(CACHE)/release/$(LATEST_RELEASE)/firn ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
-	FIRN_LATEST_RELEASE=$(CACHE)/release/$(LATEST_RELEASE)/firn \
-	  FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m ./integration/tables -run '$(LONG_UPSERTS)' -v
+long-upserts: build iceberg kafka-lib debezium $(CACHE)/release/1f846b96/firn ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m ./integration/tables -run '$(LONG_UPSERTS)' -v
 
 long-packaging: ## run test-chart and test-packages
 	$(MAKE) test-chart test-packages

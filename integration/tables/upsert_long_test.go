@@ -142,7 +142,7 @@ func TestLongDebeziumGivesTheTableOfPostgreSQL(t *testing.T) {
 // Random DDL and DML reach tables through killed runs and compacted topics. The last release starts half of the tables.
 func TestLongDebeziumFollowsRandomChanges(t *testing.T) {
 	s := withFirn(t)
-	release := process.Program(s, "FIRN_LATEST_RELEASE", "../../.cache/release/1f846b96/firn")
+	release := process.Program(s, "FIRN_1F846B96", "../../.cache/release/1f846b96/firn")
 	port, _ := s.startPostgres()
 	s.icebergScript("debezium.py", "create")
 	s.startDebezium(port, "poll.interval.ms=50", "status.update.interval.ms=200", "transforms=shards",
