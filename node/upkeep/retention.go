@@ -87,7 +87,10 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if !cfg.RemoteStorageEnable { // what is remote is about to go, so that no local copy may
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
-	if r.disowned() {
+	// The segments of a replica that has missed an election may be no copies of the bucket's. If it is elected next,
+	// only they show that.
+	diverged := state.Follower && log.EndOffset() >= tier.End && log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch())
+	if diverged || r.disowned() {
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
 	tree, err := r.manifests.Get(ctx, r.partition.ID())
