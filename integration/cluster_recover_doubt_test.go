@@ -106,6 +106,9 @@ func TestARecoveryNamesTheTopicsThatMayReuseOffsets(t *testing.T) {
 		report := c.recoverNode4()
 		expectEqual(t, "newer checkpoint", report.CheckpointAt, "")
 		for name := range topics {
+			if !slices.ContainsFunc(report.Unproven, func(p firn.BehindPartition) bool { return p.Topic == name }) {
+				t.Errorf("%s is not listed as unproven: %v", name, report.Unproven)
+			}
 			named := strings.Contains(strings.Join(report.Warnings, " "), name) ||
 				slices.ContainsFunc(report.Behind, func(p firn.BehindPartition) bool { return p.Topic == name })
 			if first := c.batches(name, 0, 40, 1)[0].Offset; first < 40 && !named {

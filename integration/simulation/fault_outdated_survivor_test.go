@@ -51,6 +51,9 @@ func outdatedSurvivor(e *episode) {
 	position, err := metastore.ParsePosition(report.Position)
 	e.must("parse the survivor's position", err)
 	images, since := e.model.imagesFrom(saved.Root.Index)
+	if saved.Root.Index > position.Index && len(report.Unproven) > 0 {
+		e.failf("the checkpoint shows that the survivor is outdated, but %v are only unproven", report.Unproven)
+	}
 	e.cutToSurvivor(saved, kept, report)
 	e.setBack(setback{since: since, saved: saved})
 	if recovered := e.startAlone(survivor); saved.Root.Index > position.Index {
@@ -90,7 +93,7 @@ func (e *episode) cutToSurvivor(
 
 // expectListed fails the run if the report does not name an untiered partition whose committed records are lost.
 func (e *episode) expectListed(h *history, survivor product.Replica, report *firn.RecoverReport) {
-	listed := slices.ContainsFunc(report.Behind, func(p firn.BehindPartition) bool {
+	listed := slices.ContainsFunc(slices.Concat(report.Behind, report.Unproven), func(p firn.BehindPartition) bool {
 		return p.Topic == h.name.Topic && p.Partition == h.name.Partition
 	}) || slices.ContainsFunc(report.Moved, func(p firn.MovedPartition) bool {
 		return p.Topic == h.name.Topic && p.Partition == h.name.Partition

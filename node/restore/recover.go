@@ -53,6 +53,9 @@ type RecoverReport struct {
 	Moved []MovedPartition `json:"moved"`
 	// Behind are the partitions that have surviving replicas, none of which is known to have been in sync.
 	Behind []BehindPartition `json:"behind"`
+	// Unproven are the partitions whose survivors were in sync as far as is known. They lack acknowledged records if
+	// the lost nodes ran longer.
+	Unproven []BehindPartition `json:"unproven,omitempty"`
 	// Logs are the metadata logs of the other nodes that are not lost.
 	Logs []MetadataLog `json:"logs"`
 	// Longest is the node with the longest log among this one and the Logs that are known. If they are equal it is Node.
@@ -182,6 +185,7 @@ func (r *RecoverReport) withInterrupted(note []byte) ([]byte, error) {
 		}
 		r.Found, r.Moved = union(r.Found, earlier.Found), union(r.Moved, earlier.Moved)
 		r.Behind, r.Gaps = union(r.Behind, earlier.Behind), union(r.Gaps, earlier.Gaps)
+		r.Unproven = union(r.Unproven, earlier.Unproven)
 		r.Groups, r.Warnings = union(r.Groups, earlier.Groups), union(r.Warnings, earlier.Warnings)
 		r.Damaged, r.CheckpointAt = union(r.Damaged, earlier.Damaged), cmp.Or(r.CheckpointAt, earlier.CheckpointAt)
 	}

@@ -62,21 +62,24 @@ func (c *recovery) loseBrokers() error {
 			continue
 		}
 		for i, p := range before.Partitions {
-			if states[i] = judgeLog(p, topic.Partitions[i].Epoch, c.lost, c.found.Outdated); states[i] == logBehind {
-				c.addBehind(topic, i)
+			switch states[i] = judgeLog(p, topic.Partitions[i].Epoch, c.lost, c.found.Outdated); states[i] {
+			case logBehind:
+				c.report.Behind = append(c.report.Behind, describeSurvivors(topic, i))
+			case logUnproven:
+				c.report.Unproven = append(c.report.Unproven, describeSurvivors(topic, i))
 			}
 		}
 	}
 	return err
 }
 
-func (c *recovery) addBehind(topic *image.Topic, partition int) {
+func describeSurvivors(topic *image.Topic, partition int) BehindPartition {
 	p := topic.Partitions[partition]
 	behind := BehindPartition{Topic: topic.Name, Partition: int32(partition), Tiered: p.Tier != nil}
 	for _, id := range p.Replicas {
 		behind.Brokers = append(behind.Brokers, int32(id))
 	}
-	c.report.Behind = append(c.report.Behind, behind)
+	return behind
 }
 
 // logEnds returns the offsets at which the partitions of a topic continue, and math.MaxInt64 where a log survives.
