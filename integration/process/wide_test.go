@@ -3,6 +3,7 @@
 package process
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -69,11 +70,10 @@ func TestPF07RestartsLeaveNeitherDescriptorsNorFiles(t *testing.T) {
 			continue
 		}
 		// The first checkpoint writes up to 64 files of the bucket at a time. A leaked descriptor stays open.
-		for deadline := time.Now().Add(10 * time.Second); open > firstOpen+20 && time.Now().Before(deadline); {
-			time.Sleep(10 * time.Millisecond)
-			open = node.open()
-		}
-		if open > firstOpen+20 || segments != firstSegments || all > firstAll+20 {
+		Eventually(t, fmt.Sprintf("%d descriptors fall to about %d", open, firstOpen), func(context.Context) bool {
+			return node.open() <= firstOpen+20
+		})
+		if segments != firstSegments || all > firstAll+20 {
 			t.Errorf("start %d: %d descriptors, %d segments, %d files; after the first ones %d, %d and %d",
 				i, open, segments, all, firstOpen, firstSegments, firstAll)
 		}
