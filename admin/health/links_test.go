@@ -30,7 +30,7 @@ func TestLinksAreReported(t *testing.T) {
 		"does not copy topic a (in use)":         {Skipped: []view.LinkSkipped{{Topic: "a", Reason: "in use"}}},
 		"fails to copy some":                     {Warnings: []string{"the settings of secret are invalid"}},
 		"deleted records of topic a":             {Events: []view.LinkEvent{{Kind: view.LinkGap, Topic: "a", At: now}}},
-		"lacks records of topic a":                {Events: []view.LinkEvent{{Kind: view.LinkTruncated, Topic: "a", At: now}}},
+		"lacks records of topic a":               {Events: []view.LinkEvent{{Kind: view.LinkTruncated, Topic: "a", At: now}}},
 		"Topic a has grown by 3 records":         {Topics: topics{{Topic: "a", State: view.LinkOpen, WrittenAtSource: 3}}},
 		"Group g is active both":                 {Groups: []view.LinkGroup{{Group: "g", Active: view.LinkGroupOnBoth}}},
 	} {

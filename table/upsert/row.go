@@ -24,11 +24,11 @@ type layout struct {
 func newLayout(schema columns.Schema) layout {
 	l := layout{fields: map[string][]int{}}
 	for i := range schema {
-		first := len(l.isBytes)
-		switch l.addLeaves(&schema[i]); schema[i].Holds {
+		column, first := &schema[i], len(l.isBytes)
+		switch l.addLeaves(column); column.Holds {
 		case "":
 			for leaf := first; leaf < len(l.isBytes); leaf++ {
-				l.fields[schema[i].Field] = append(l.fields[schema[i].Field], leaf)
+				l.fields[column.Field] = append(l.fields[column.Field], leaf)
 			}
 		case columns.Key:
 			l.key = first
