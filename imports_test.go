@@ -493,7 +493,7 @@ func TestTextsNameNoMachineAndNoUnfinishedWork(t *testing.T) {
 	})
 }
 
-// allows tells whether a file may import something.
+// allows reports whether a file may import something.
 func (r importRow) allows(imported string, isTest bool) bool {
 	if !isTest && slices.ContainsFunc(strings.Fields(r.never), func(path string) bool {
 		return imported == path || strings.HasPrefix(imported, path+"/")
@@ -508,7 +508,7 @@ func (r importRow) allows(imported string, isTest bool) bool {
 	return matches("internal/... "+r.packages+" "+r.may, folder) || isTest && matches(r.testsMay, folder)
 }
 
-// matches tells whether a folder is meant by one of several patterns.
+// matches reports whether a folder is meant by one of several patterns.
 func matches(patterns, folder string) bool {
 	for _, pattern := range strings.Fields(patterns) {
 		below, found := strings.CutSuffix(pattern, "/...")

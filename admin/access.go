@@ -85,7 +85,7 @@ func (s *Server) admit(route call.Route) http.HandlerFunc {
 	}
 }
 
-// NeedsLogin tells whether callers have to say who they are.
+// NeedsLogin reports whether callers have to say who they are.
 func (a *Access) NeedsLogin() bool { return a.Closed || a.Authorizer != nil && !a.Anonymous }
 
 // readOnly tells why the listener changes nothing, if that is so.
@@ -123,7 +123,7 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 	case a.Logins != nil && basic:
 		ticket, err := a.Logins.PasswordTicket(r.Context(), r.RemoteAddr, name, password)
 		who.Principal, who.holds = ticket.Principal, ticket.Holds
-		return who, refusedLogin(err, refusedPassword)
+		return who, rejectedLogin(err, rejectedPassword)
 	case a.Logins != nil && strings.EqualFold(scheme, "Bearer"):
 		ticket, err := s.bearerTicket(r, strings.TrimSpace(token))
 		who.Principal, who.holds = ticket.Principal, ticket.Holds
@@ -145,12 +145,12 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 // auditName stands for this listener in the audit log.
 const auditName = "HTTP"
 const (
-	refusedPassword = "authentication failed: check the name and the password"
-	refusedToken    = "authentication failed: check the token's issuer, audience and expiry"
+	rejectedPassword = "authentication failed: check the name and the password"
+	rejectedToken    = "authentication failed: check the token's issuer, audience and expiry"
 )
 
-// refusedLogin has one text for all causes, so that a caller cannot tell which users there are.
-func refusedLogin(err error, text string) error {
+// rejectedLogin has one text for all causes, so that a caller cannot tell which users there are.
+func rejectedLogin(err error, text string) error {
 	if err == nil {
 		return nil
 	}

@@ -56,8 +56,8 @@ func TestHealthAndReadiness(t *testing.T) {
 	}
 }
 
-// TestF4OneMetricThatFailsDoesNotHideTheOthers from whoever looks after the broker.
-func TestF4OneMetricThatFailsDoesNotHideTheOthers(t *testing.T) {
+// TestOneMetricThatFailsDoesNotHideTheOthers from whoever looks after the broker.
+func TestOneMetricThatFailsDoesNotHideTheOthers(t *testing.T) {
 	s := newServer(&fakeMetadata{}, nil, false)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "sound"}, func() float64 { return 1 }))
@@ -81,7 +81,7 @@ func TestProfilesAreServedOnDemandOnly(t *testing.T) {
 func TestFailuresAreJSONThatSaysWhat(t *testing.T) {
 	s := newServer(&fakeMetadata{}, nil, false)
 	s.options.Routes = []call.Route{{Pattern: "GET /broken", Handler: func(http.ResponseWriter, *http.Request, *call.Caller) error {
-		return call.Refuse(http.StatusInternalServerError, "the database is closed")
+		return call.Reject(http.StatusInternalServerError, "the database is closed")
 	}}}
 	for path, want := range map[string]int{"/broken": http.StatusInternalServerError, "/elsewhere": http.StatusNotFound} {
 		status, body := get(t, s, path)

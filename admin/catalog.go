@@ -44,7 +44,7 @@ func (s *Server) issueToken(w http.ResponseWriter, r *http.Request) {
 		err := s.checkCertificate(r)
 		if err == nil {
 			token, err = a.Catalog.IssueCatalogToken(r.Context(), r.RemoteAddr, name, password)
-			err = refusedLogin(err, refusedPassword)
+			err = rejectedLogin(err, rejectedPassword)
 		}
 		if err != nil {
 			reject(http.StatusUnauthorized, "invalid_client", err.Error())
@@ -63,10 +63,10 @@ func (s *Server) bearerTicket(r *http.Request, token string) (login.Ticket, erro
 	if a.Catalog != nil && strings.HasPrefix(token, login.CatalogTokenPrefix) &&
 		strings.HasPrefix(r.Pattern, "GET "+call.IcebergPath+"/") {
 		ticket, err := a.Catalog.CatalogTicket(r.Context(), r.RemoteAddr, token)
-		return ticket, refusedLogin(err, "authentication failed: the token is invalid or has expired; request a new one")
+		return ticket, rejectedLogin(err, "authentication failed: the token is invalid or has expired; request a new one")
 	}
 	ticket, err := a.Logins.TokenTicket(r.Context(), r.RemoteAddr, token)
-	return ticket, refusedLogin(err, refusedToken)
+	return ticket, rejectedLogin(err, rejectedToken)
 }
 
 // reject is fail for a request that may come from an Iceberg client.

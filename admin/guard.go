@@ -50,7 +50,7 @@ func forEverybody(path string) bool {
 	return path == "/metrics" || path == "/healthz" || path == "/readyz"
 }
 
-// knows tells whether a host of a request is this node: no name can be made to point here that is an address itself.
+// knows reports whether a host of a request is this node: no name can be made to point here that is an address itself.
 func (s *Server) knows(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {
 		return true

@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/admin/view"
 )
 
-// TestF14PagesOfOtherSitesCannotUseTheListener: what a browser on this machine sends for a foreign page is refused, and
+// TestPagesOfOtherSitesCannotUseTheListener: what a browser on this machine sends for a foreign page is refused, and
 // what curl, firn itself and Prometheus send is not.
-func TestF14PagesOfOtherSitesCannotUseTheListener(t *testing.T) {
+func TestPagesOfOtherSitesCannotUseTheListener(t *testing.T) {
 	options := newServer(&fakeMetadata{}, nil, true).options
 	options.Hosts, options.Sites = []string{"broker.example", "Firn.Internal:9644"}, []string{"proxy.example:8443"}
 	server := New(options)
@@ -19,7 +19,7 @@ func TestF14PagesOfOtherSitesCannotUseTheListener(t *testing.T) {
 	for _, test := range []struct {
 		name, method, host, path string
 		headers                  map[string]string
-		refused                  string // what the refusal says; "" for none
+		rejected                 string // what the refusal says; "" for none
 	}{
 		{"a page of another site", http.MethodPost, "127.0.0.1:9644", "/nowhere", foreign,
 			"firn.http.hosts=pages.example"},
@@ -51,8 +51,8 @@ func TestF14PagesOfOtherSitesCannotUseTheListener(t *testing.T) {
 		recorder := httptest.NewRecorder()
 		server.server.Handler.ServeHTTP(recorder, request)
 		body := recorder.Body.String()
-		if refused := recorder.Code == http.StatusForbidden; refused != (test.refused != "") ||
-			!strings.Contains(body, test.refused) {
+		if rejected := recorder.Code == http.StatusForbidden; rejected != (test.rejected != "") ||
+			!strings.Contains(body, test.rejected) {
 			t.Errorf("%s: %d %s", test.name, recorder.Code, body)
 		}
 	}

@@ -134,24 +134,24 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 // ticket checks the login in the body of a request.
 func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 	if why := s.noLogin(r); why != "" {
-		return ticket, call.Refuse(http.StatusConflict, "%s", why)
+		return ticket, call.Reject(http.StatusConflict, "%s", why)
 	}
 	if err := s.checkCertificate(r); err != nil {
-		return ticket, call.Refuse(http.StatusUnauthorized, "%w", err)
+		return ticket, call.Reject(http.StatusUnauthorized, "%w", err)
 	}
 	var asked view.Login
 	if call.Read(r, &asked) != nil || (asked.Token == "") == (asked.Name == "") { // its error may quote the password
-		return ticket, call.Refuse(http.StatusBadRequest, `a login is {"name":"…","password":"…"} or {"token":"…"}`)
+		return ticket, call.Reject(http.StatusBadRequest, `a login is {"name":"…","password":"…"} or {"token":"…"}`)
 	}
 	if asked.Token != "" {
 		ticket, err = s.options.Access.Logins.TokenTicket(r.Context(), r.RemoteAddr, asked.Token)
-		err = refusedLogin(err, refusedToken)
+		err = rejectedLogin(err, rejectedToken)
 	} else {
 		ticket, err = s.options.Access.Logins.PasswordTicket(r.Context(), r.RemoteAddr, asked.Name, asked.Password)
-		err = refusedLogin(err, refusedPassword)
+		err = rejectedLogin(err, rejectedPassword)
 	}
 	if err != nil {
-		return ticket, call.Refuse(http.StatusUnauthorized, "%w", err)
+		return ticket, call.Reject(http.StatusUnauthorized, "%w", err)
 	}
 	return ticket, nil
 }

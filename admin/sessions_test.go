@@ -135,7 +135,7 @@ func TestAnOpenListenerWithoutLoginsOnlyReads(t *testing.T) {
 	}
 }
 
-func TestF178TheCookieIsSecureExceptOnPlainLoopback(t *testing.T) {
+func TestTheCookieIsSecureExceptOnPlainLoopback(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*http.Request)
 		secure bool

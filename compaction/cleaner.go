@@ -228,7 +228,7 @@ func (c *Cleaner) look(now time.Time) (all []seen) {
 	return all
 }
 
-// free tells whether a copy may be looked at, and whether somebody had asked for it before.
+// free reports whether a copy may be looked at, and whether somebody had asked for it before.
 func (c *Cleaner) free(at *seen, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -428,8 +428,8 @@ func (c *Cleaner) tellWithoutKey(at picked, records int64) {
 	}
 }
 
-// passesBy tells whether what broke off a pass may be over the next time: the log has changed, the disk is full, or it
-// fails, which is for who looks after log directories. A log that fails in any other way would fail again.
+// passesBy reports whether what broke off a pass may be over the next time: the log has changed, the disk is full, or
+// it fails, which is for who looks after log directories. A log that fails in any other way would fail again.
 func passesBy(err error) bool {
 	var damage *storage.CorruptError
 	if errors.As(err, &damage) {

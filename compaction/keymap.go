@@ -63,7 +63,7 @@ func (m *keyMap) reset(expectedKeys int64) {
 	m.keys = 0
 }
 
-// hasMore tells whether a reset could give the map more room than it has.
+// hasMore reports whether a reset could give the map more room than it has.
 func (m *keyMap) hasMore() bool { return int64(len(m.used)) < m.maxSlots }
 
 // keyHash stands for a key.

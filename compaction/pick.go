@@ -68,12 +68,12 @@ func (a assessment) Ratio() float64 {
 	return float64(a.CleanableBytes) / float64(a.CleanBytes+a.CleanableBytes)
 }
 
-// HasWork tells whether a pass would find anything to do.
+// HasWork reports whether a pass would find anything to do.
 func (a assessment) HasWork() bool { return a.EndOffset > a.StartOffset || a.SomeLeft }
 
-// Due tells whether a pass is worth it, or must be because of max.compaction.lag.ms (KIP-354), or because a log at rest
-// would keep its tombstones for ever. One pass takes them all, once the time of the last one has come: a log that is
-// written to has passes anyway.
+// Due reports whether a pass is worth it, or must be because of max.compaction.lag.ms (KIP-354), or because a log at
+// rest would keep its tombstones for ever. One pass takes them all, once the time of the last one has come: a log that
+// is written to has passes anyway.
 func (a assessment) Due(minRatio float64) bool {
 	return a.CleanableBytes > 0 && (a.DelayMs > 0 || a.Ratio() > minRatio) || a.AllLeft
 }

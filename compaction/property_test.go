@@ -204,7 +204,7 @@ func (h *history) check() content {
 	return c
 }
 
-// hidden tells whether a reader of committed data leaves a record out.
+// hidden reports whether a reader of committed data leaves a record out.
 func (h *history) hidden(e entry) bool {
 	for _, s := range h.log.segments {
 		for _, a := range s.aborted {

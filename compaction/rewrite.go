@@ -208,7 +208,7 @@ func (p *pass) judge(b record.Batch) (record.FilterOptions, error) {
 	return opts, nil
 }
 
-// isLastOfProducer tells whether a batch has the last sequence number of a live producer, or, where it has none, the
+// isLastOfProducer reports whether a batch has the last sequence number of a live producer, or, where it has none, the
 // epoch. Without its records it is enough to know both again when the state of producers is made from the log.
 func (p *pass) isLastOfProducer(b record.Batch) bool {
 	if !b.HasProducerID() {

@@ -55,7 +55,7 @@ func (c *Cleaner) SetAside() map[kafka.TopicPartition]error {
 	return reasons
 }
 
-// Cleans tells whether a pass over the remote copy of a log is under way. It does not look at the log.
+// Cleans reports whether a pass over the remote copy of a log is under way. It does not look at the log.
 func (c *Cleaner) Cleans(tp kafka.TopicPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -220,7 +220,7 @@ func (c *cluster) agree() string {
 	return told[0]
 }
 
-// tryCreate creates a topic with three partitions by way of a node, and tells whether that was answered as done.
+// tryCreate creates a topic with three partitions by way of a node, and reports whether that was answered as done.
 func (c *cluster) tryCreate(id int, topic string) bool {
 	c.t.Helper()
 	o := c.operator(id)
@@ -243,7 +243,7 @@ func (c *cluster) create(id int, topic string) {
 	}
 }
 
-// has tells whether a node tells clients of a topic.
+// has reports whether a node tells clients of a topic.
 func (c *cluster) has(id int, topic string) bool {
 	c.t.Helper()
 	o := c.operator(id)

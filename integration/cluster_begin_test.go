@@ -52,7 +52,7 @@ func TestANewClusterWaitsForItsLastVoterAndNamesIt(t *testing.T) {
 }
 
 // History 2: nobody forms or joins anything where the lists differ, or where a node of another cluster answers.
-func TestHistory2NodesWithOtherSettingsFormNothing(t *testing.T) {
+func TestNodesWithOtherSettingsFormNothing(t *testing.T) {
 	inCluster(t, 2, 3, nil, func(c *cluster) {
 		c.start(1, 3)
 		c.voters = []int{1, 2}
@@ -81,7 +81,7 @@ func TestHistory2NodesWithOtherSettingsFormNothing(t *testing.T) {
 }
 
 // History 3: the founder dies in the midst of it, and one of the others loses its disks.
-func TestHistory3TheFounderDies(t *testing.T) {
+func TestTheFounderDies(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			inCluster(t, seed, 3, nil, func(c *cluster) {

@@ -25,7 +25,7 @@ func TestAQuietPartitionTakesRecordsAfterAMoveWithoutTheBucket(t *testing.T) {
 		c.moveReplicas("t", 0, 3, 2)
 		c.sleep(10 * time.Minute)
 		p := c.partition("t")
-		if reason, err := c.refusedBy(int(p.Leader), "t"); err != nil {
+		if reason, err := c.rejectedBy(int(p.Leader), "t"); err != nil {
 			t.Errorf("%+v refuses a record: %v (%s)", p, err, reason)
 		}
 		c.breakBucket(nil)

@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// refuses checks that a node which was started gives up, and that its reason has these words.
-func (c *cluster) refuses(id int, words ...string) {
+// rejects checks that a node which was started gives up, and that its reason has these words.
+func (c *cluster) rejects(id int, words ...string) {
 	c.t.Helper()
 	run := c.members[id].run
 	select {
@@ -62,11 +62,11 @@ func TestANodeWithAnotherBucketIsRefused(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.give("s3://other", 3)
 		c.start(1, 2, 3)
-		c.refuses(3, "does not use the cluster's object store", "set firn.object.store")
+		c.rejects(3, "does not use the cluster's object store", "set firn.object.store")
 		c.ready(1, 2)
 		c.give("", 3)
 		c.start(3)
-		c.refuses(3, "it has none", "set firn.object.store")
+		c.rejects(3, "it has none", "set firn.object.store")
 		c.give(sharedStore, 3)
 		c.begin(3)
 		if found := objects(t, c.bucket, markerObject); found != 1 {
@@ -78,11 +78,11 @@ func TestANodeWithAnotherBucketIsRefused(t *testing.T) {
 		c.stop(3)
 		c.give("s3://other", 3)
 		c.start(3)
-		c.refuses(3, "set firn.object.store")
+		c.rejects(3, "set firn.object.store")
 		c.stop(1, 2)
 		c.start(1, 3)
 		c.ready(1)
-		c.refuses(3, "set firn.object.store")
+		c.rejects(3, "set firn.object.store")
 		c.give(sharedStore, 3)
 		c.begin(2, 3)
 		c.agree()
@@ -109,7 +109,7 @@ func TestAClusterMovesToACopyOfItsBucket(t *testing.T) {
 }
 
 // History 20, for all nodes at once: none needs the bucket to start again.
-func TestHistory20AllNodesRestartWithoutTheBucket(t *testing.T) {
+func TestAllNodesRestartWithoutTheBucket(t *testing.T) {
 	for _, how := range []string{"stopped", "killed"} {
 		t.Run(how, func(t *testing.T) {
 			inCluster(t, 20, 3, nil, func(c *cluster) {
@@ -225,7 +225,7 @@ func TestASingleNodeGetsAMarkerWithItsCompany(t *testing.T) {
 		}
 		c.give("s3://other", 2)
 		c.start(2)
-		c.refuses(2, "set firn.object.store")
+		c.rejects(2, "set firn.object.store")
 		c.give(sharedStore, 2)
 		c.begin(2, 3)
 		if found := objects(t, c.bucket, markerObject); found != 1 {
@@ -249,7 +249,7 @@ func TestNobodyJoinsANodeWithHistoryInItsFolder(t *testing.T) {
 		c.voters = []int{1, 2, 3}
 		c.begin(1)
 		c.start(2)
-		c.refuses(2, "(such as events) in a local directory", "firn tier copy --to URL")
+		c.rejects(2, "(such as events) in a local directory", "firn tier copy --to URL")
 		c.restart(1)
 		before := objects(t, folder, segmentObject)
 		sent = append(sent, c.batches("events", 0, 600, 600)...)

@@ -81,10 +81,10 @@ func TestRP04AnIdleFollowerFindsThatItHasDiverged(t *testing.T) {
 func TestRP07TheMinimumOfTwoReplicasIsTwoAtMost(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createOn([]int{1, 2}, "t", map[string]string{"min.insync.replicas": "3"})
-		_, err := c.refusedBy(1, "t")
+		_, err := c.rejectedBy(1, "t")
 		must(t, err)
 		c.stop(2)
-		if _, err := c.refusedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicas) {
+		if _, err := c.rejectedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Errorf("with one of the two: %v", err)
 		}
 	})
@@ -98,12 +98,12 @@ func TestRP08TooFewReplicasAreInSync(t *testing.T) {
 		load.during("t", func() {})
 		c.crash(loseNothing, 2, 3)
 		load.sendSome("t")
-		if _, err := c.refusedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicasAfterAppend) {
+		if _, err := c.rejectedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicasAfterAppend) {
 			t.Errorf("a record that was appended before the ISR shrank: %v", err)
 		}
 		c.sleep(15 * time.Second)
 		size, begun := len(c.logOf(1, "t", 0)), time.Now()
-		if _, err := c.refusedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicas) || time.Since(begun) > time.Second ||
+		if _, err := c.rejectedBy(1, "t"); !errors.Is(err, kerr.NotEnoughReplicas) || time.Since(begun) > time.Second ||
 			len(c.logOf(1, "t", 0)) != size {
 			t.Errorf("a later record, after %v: %v", time.Since(begun), err)
 		}

@@ -79,7 +79,7 @@ func (c *cluster) expectSameReplicas(same func(a, b []byte) bool, topics ...stri
 	}
 }
 
-// sameLatest tells whether two logs have the same last record of each key.
+// sameLatest reports whether two logs have the same last record of each key.
 func sameLatest(a, b []byte) bool { return maps.Equal(latestOf(a), latestOf(b)) }
 
 // latestOf is the last value of each key of a log. What is deleted is not there, whether its tombstone is or not.

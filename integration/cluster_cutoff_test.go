@@ -67,7 +67,7 @@ func (c *cluster) ledByAnother(than int, topic string, partitions int32) int32 {
 
 // History 19: the controller collects what was removed from the bucket, and is cut off after it has asked what there is.
 // Meanwhile a partition is copied anew under its successor. None of that may go.
-func TestHistory19ACutOffControllerCollects(t *testing.T) {
+func TestACutOffControllerCollects(t *testing.T) {
 	inCluster(t, 19, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
 		old := c.controller()
@@ -139,7 +139,7 @@ func (w *checkpointer) restorable() {
 }
 
 // History 19: a checkpoint of the controller that is cut off arrives in the bucket behind its successor's.
-func TestHistory19ACheckpointArrivesLate(t *testing.T) {
+func TestACheckpointArrivesLate(t *testing.T) {
 	inCluster(t, 20, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
 		old := c.controller()
@@ -157,7 +157,7 @@ func TestHistory19ACheckpointArrivesLate(t *testing.T) {
 
 // History 19: a controller that was cut off leads again before it has looked at its checkpoints. What they are made of
 // has been replaced by its successor's, though it says the same.
-func TestHistory19AControllerThatWasReplacedWritesACheckpoint(t *testing.T) {
+func TestAControllerThatWasReplacedWritesACheckpoint(t *testing.T) {
 	inCluster(t, 21, 3, []string{"firn.tier.checkpoint.interval.ms=3600000"}, func(c *cluster) {
 		c.begin(1, 2, 3)
 		old := c.controller()

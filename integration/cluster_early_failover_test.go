@@ -158,11 +158,11 @@ func TestWithoutEarlyFailOverADeadNodeHasItsSession(t *testing.T) {
 
 // restartProxy closes the connections to some ports of a node, and refuses new ones for a while.
 func (c *cluster) restartProxy(id int, lasts time.Duration, ports ...int) {
-	for _, refused := range []bool{true, false} {
+	for _, rejected := range []bool{true, false} {
 		for _, port := range ports {
-			c.firewall.refuse(fmt.Sprint(host(id), ":", port), refused)
+			c.firewall.refuse(fmt.Sprint(host(id), ":", port), rejected)
 		}
-		if refused {
+		if rejected {
 			c.sleep(lasts)
 		}
 	}

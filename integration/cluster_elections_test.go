@@ -13,7 +13,7 @@ import (
 
 // History 11: a follower has caught up and loses power. Its leader's wish to have it in sync reaches the controller
 // after its new registration, and it stays out.
-func TestHistory11WhatWasProvedBeforeAPowerCutDoesNotCount(t *testing.T) {
+func TestWhatWasProvedBeforeAPowerCutDoesNotCount(t *testing.T) {
 	inPair(t, "1", func(c *cluster) {
 		c.stop(3)
 		sent := c.batches("t", 0, 0, 100)
@@ -31,7 +31,7 @@ func TestHistory11WhatWasProvedBeforeAPowerCutDoesNotCount(t *testing.T) {
 		c.begin(3)
 		c.network.Heal(host(1), host(2))
 		c.sleep(3 * time.Second)
-		if refused := c.total("failedisrupdates_total"); refused == 0 {
+		if rejected := c.total("failedisrupdates_total"); rejected == 0 {
 			t.Error("no wish was refused")
 		}
 		if isr := c.partition("t").ISR; slices.Contains(isr, 3) {
@@ -61,7 +61,7 @@ func TestAnEligibleReplicaLeads(t *testing.T) {
 
 // History 12: the minimum goes from 2 to 1, and the last one in sync takes records and dies. The one that was eligible
 // does not lead, until somebody gives these records up. Then the log says what that has cost.
-func TestHistory12ALowerMinimumEndsEligibility(t *testing.T) {
+func TestALowerMinimumEndsEligibility(t *testing.T) {
 	inPair(t, "2", func(c *cluster) {
 		sent := c.batches("t", 0, 0, 40)
 		c.stop(3)
@@ -87,7 +87,7 @@ func TestHistory12ALowerMinimumEndsEligibility(t *testing.T) {
 }
 
 // History 13: a topic with one replica and a minimum of 2 gets more. Writes go on while these copy.
-func TestHistory13WritesGoOnWhileReplicasAreAdded(t *testing.T) {
+func TestWritesGoOnWhileReplicasAreAdded(t *testing.T) {
 	inCluster(t, 1, 1, []string{"offsets.topic.replication.factor=3", "min.insync.replicas=2"}, func(c *cluster) {
 		const offsets = "__consumer_offsets"
 		c.controllersOnly([]int{1}, 2)
@@ -113,7 +113,7 @@ func TestHistory13WritesGoOnWhileReplicasAreAdded(t *testing.T) {
 }
 
 // History 22: the controller dies, which leads partitions as well. Producers go on within a session and two seconds.
-func TestHistory22TheControllerDiesWithItsPartitions(t *testing.T) {
+func TestTheControllerDiesWithItsPartitions(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 12)
 		controller := c.controller()
@@ -154,7 +154,7 @@ func TestLeadershipGoesBackToThePreferredReplica(t *testing.T) {
 
 // A leader asks for another ISR just when the controller has lost power for good, which closes no connection. It does not
 // wait for that answer, and asks the next controller.
-func TestAWishOutlivesTheController(t *testing.T) {
+func TestAnISRChangeOutlivesTheController(t *testing.T) {
 	inCluster(t, 1, 3, []string{"replica.lag.time.max.ms=500", "broker.heartbeat.interval.ms=250"}, func(c *cluster) {
 		c.begin(1, 2, 3, 4, 5)
 		c.createOn([]int{4, 5}, "t", nil)

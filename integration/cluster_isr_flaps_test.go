@@ -19,10 +19,10 @@ func TestFollowersThatDoNotFetchStayOutOfSync(t *testing.T) {
 		c.network.Partition(host(1), host(2)) // all of them reach the controller
 		c.network.Partition(host(1), host(3))
 		defer c.heal()
-		_, _ = c.refusedBy(1, "t") // a record that the followers lack
+		_, _ = c.rejectedBy(1, "t") // a record that the followers lack
 		c.sleep(5 * time.Minute)
 		p := c.partition("t")
-		if _, err := c.refusedBy(1, "t"); len(p.ISR) != 1 || !errors.Is(err, kerr.NotEnoughReplicas) {
+		if _, err := c.rejectedBy(1, "t"); len(p.ISR) != 1 || !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Errorf("five minutes after the last fetch %v are in sync, replicas have joined %v times, and acks=all gets: %v",
 				p.ISR, c.total("isrexpands_total"), err)
 		}
@@ -36,10 +36,10 @@ func TestOneFollowerThatDoesNotFetchStaysOutOfSync(t *testing.T) {
 		c.batches("t", 0, 0, 100)
 		c.network.Partition(host(1), host(3))
 		defer c.heal()
-		_, _ = c.refusedBy(1, "t") // a record that the follower lacks
+		_, _ = c.rejectedBy(1, "t") // a record that the follower lacks
 		c.sleep(5 * time.Minute)
 		p, joined := c.partition("t"), c.total("isrexpands_total")
-		if _, err := c.refusedBy(1, "t"); len(p.ISR) != 2 || joined != 0 || !errors.Is(err, kerr.NotEnoughReplicas) {
+		if _, err := c.rejectedBy(1, "t"); len(p.ISR) != 2 || joined != 0 || !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Errorf("%v are in sync, replicas have joined %v times, and acks=all gets: %v", p.ISR, joined, err)
 		}
 	})

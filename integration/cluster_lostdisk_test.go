@@ -46,8 +46,8 @@ func (c *cluster) createOn(ids []int, name string, settings map[string]string) {
 	must(c.t, kerr.ErrorForCode(try(req.RequestWith(c.context(), client)).orFail(c.t).Topics[0].ErrorCode))
 }
 
-// refusedBy sends a record to a node that cannot take it, and gives what it is told.
-func (c *cluster) refusedBy(id int, topic string) (reason string, code error) {
+// rejectedBy sends a record to a node that cannot take it, and gives what it is told.
+func (c *cluster) rejectedBy(id int, topic string) (reason string, code error) {
 	c.t.Helper()
 	builder := record.NewBuilder(record.PlainProducer())
 	builder.Append(time.Now().UnixMilli(), nil, []byte("refused"))
@@ -101,7 +101,7 @@ func TestAPartitionGoesOnFromTheBucketAfterAnUncleanElection(t *testing.T) {
 		if err := c.elect(kadm.ElectPreferredReplica, "events"); !errors.Is(err, kerr.PreferredLeaderNotAvailable) {
 			t.Errorf("a clean election: %v", err)
 		}
-		reason, code := c.refusedBy(leader, "events")
+		reason, code := c.rejectedBy(leader, "events")
 		if !errors.Is(code, kerr.KafkaStorageError) || !strings.Contains(reason, "add that directory again") ||
 			strings.Contains(reason, "unclean") { // nobody has looked for the records yet
 			t.Errorf("records are refused with %v: %s", code, reason)

@@ -374,7 +374,7 @@ func TestBrokersAreForgotten(t *testing.T) {
 		sent := c.batches("drained", 0, 0, 20)
 		c.batches("t", 0, 0, 20)
 		broker := c.clientOf(2).SeedBrokers()[0]
-		refused := func(id int, words string) {
+		rejected := func(id int, words string) {
 			t.Helper()
 			if err := unregister(broker, id); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), words) {
 				t.Errorf("broker %d: %v", id, err)
@@ -382,13 +382,13 @@ func TestBrokersAreForgotten(t *testing.T) {
 		}
 		c.moveReplicas("drained", 0, 2, 1)
 		c.awaitReplicas("drained", 0, 2, 1)
-		refused(4, "stop it first")
+		rejected(4, "stop it first")
 		c.stop(4, 5)
 		must(t, unregister(broker, 4))
-		refused(5, "(1, such as t-0): start it and reassign them")
+		rejected(5, "(1, such as t-0): start it and reassign them")
 
 		c.moveReplicas("t", 0, 3)
-		refused(5, "unclean election")
+		rejected(5, "unclean election")
 		must(t, c.elect(kadm.ElectLiveReplica, "t"))
 		c.awaitReplicas("t", 0, 3)
 		must(t, unregister(broker, 5))

@@ -118,7 +118,7 @@ func TestAnInterruptedCopyIsRefusedAndCanBeFinished(t *testing.T) {
 		must(t, partial.Delete(c.context(), append(keysIn(c, partial, "/meta/ckpt/"), keysIn(c, partial, ".seg")[0])...))
 		c.members[4].disks.Bucket = partial
 		c.give("s3://copy", 4)
-		c.startIsRefused("firn tier copy")
+		c.startIsRejected("firn tier copy")
 		must(t, c.copyWithFirn(c.bucket, partial))
 		c.members[4].disks.Bucket = c.bucket.Clone()
 		c.begin(4)
@@ -148,7 +148,7 @@ func TestTheFormerStoreIsRefusedAfterAnErasure(t *testing.T) {
 		})
 		c.stop(4)
 		c.give(sharedStore, 4)
-		c.startIsRefused("firn.object.store")
+		c.startIsRejected("firn.object.store")
 		c.give("s3://new", 4)
 		if err := c.startError(4); err != nil {
 			t.Errorf("the right store is refused: %v", err)

@@ -64,10 +64,10 @@ func (c *cluster) expectUnchanged() func() {
 	}
 }
 
-func (c *cluster) startIsRefused(words ...string) {
+func (c *cluster) startIsRejected(words ...string) {
 	c.t.Helper()
 	c.start(4)
-	c.refuses(4, words...)
+	c.rejects(4, words...)
 }
 
 // restoreAlone loses the disks of node 4, and returns the records that a restore brings back.
@@ -109,7 +109,7 @@ func TestASingleNodeDoesNotStartWithAnotherStore(t *testing.T) {
 		c.stop(4)
 		for _, store := range []string{"", "", "s3://other", "s3://other"} {
 			c.give(store, 4)
-			c.startIsRefused("firn.object.store", "firn tier adopt")
+			c.startIsRejected("firn.object.store", "firn tier adopt")
 		}
 		if written := objects(t, c.members[4].disks.Bucket, ""); written > 0 {
 			t.Errorf("the wrong store has %d objects", written)
@@ -130,7 +130,7 @@ func TestASingleNodeStartsWithACopyOfItsStoreOnlyIfThatIsComplete(t *testing.T) 
 		c.upload("b=2")
 		c.stop(4)
 		c.give("s3://copy", 4)
-		c.startIsRefused("it lacks the remote segment", "firn tier copy")
+		c.startIsRejected("it lacks the remote segment", "firn tier copy")
 		c.members[4].disks.Bucket = c.bucket.Clone()
 		c.begin(4)
 		c.upload("c=3")
@@ -144,7 +144,7 @@ func TestAnOldDiskSnapshotDoesNotStartHoweverOftenItIsTried(t *testing.T) {
 		c.outdatedDisks()
 		unchanged := c.expectUnchanged()
 		for range 40 {
-			c.startIsRefused("old disk snapshot", "firn restore")
+			c.startIsRejected("old disk snapshot", "firn restore")
 		}
 		c.breakBucket(new(objectstore.Refuse()))
 		c.begin(4)
@@ -153,7 +153,7 @@ func TestAnOldDiskSnapshotDoesNotStartHoweverOftenItIsTried(t *testing.T) {
 		}
 		c.stop(4)
 		c.breakBucket(nil)
-		c.startIsRefused("old disk snapshot")
+		c.startIsRejected("old disk snapshot")
 		unchanged()
 		expectEqual(t, "the restored records", c.restoreAlone(), "a=1 b=2 c=3")
 	})
@@ -199,7 +199,7 @@ func TestAnAdoptionLetsAnOldDiskSnapshotWinOnce(t *testing.T) {
 		}
 		c.crash(loseAllUnsynced, 4)
 		c.members[4].disks = snapshot
-		c.startIsRefused("old disk snapshot")
+		c.startIsRejected("old disk snapshot")
 		expectEqual(t, "the restored records", c.restoreAlone(), "a=1 x=9")
 	})
 }
@@ -376,7 +376,7 @@ func TestASnapshotThatLacksOnlyAnUploadDoesNotStart(t *testing.T) {
 		current, unchanged := c.members[4].disks, c.expectUnchanged()
 		c.members[4].disks = snapshot
 		for range 2 { // the first attempt ends with a clean shutdown
-			c.startIsRefused("old disk snapshot", "the local log ends at offset 1")
+			c.startIsRejected("old disk snapshot", "the local log ends at offset 1")
 		}
 		report := c.adopt(4, restore.AdoptOptions{})
 		if want := []owner.Range{{Topic: "t", Start: 1, End: 2}}; !slices.Equal(report.Abandoned, want) {

@@ -6,7 +6,7 @@ import "testing"
 
 // History 9: one of two replicas is long dead, so the disk of the other is the only copy: what is acknowledged is on it.
 // It loses its power, and leads again by itself with all of that.
-func TestHistory9TheLastReplicaWaitsForItsDisk(t *testing.T) {
+func TestTheLastReplicaWaitsForItsDisk(t *testing.T) {
 	inPair(t, "1", func(c *cluster) {
 		sent := c.batches("t", 0, 0, 40)
 		c.crash(loseNothing, 3)
@@ -20,7 +20,7 @@ func TestHistory9TheLastReplicaWaitsForItsDisk(t *testing.T) {
 }
 
 // History 10: one of two replicas stops in order, and the other loses power a moment later.
-func TestHistory10AStopInOrderIsNoLoss(t *testing.T) {
+func TestAStopInOrderIsNoLoss(t *testing.T) {
 	for name, stops := range map[string]int{"the leader stops": 2, "the follower stops": 3} {
 		t.Run(name, func(t *testing.T) {
 			inPair(t, "1", func(c *cluster) {

@@ -40,7 +40,7 @@ func inPair(t *testing.T, minimum string, body func(c *cluster)) {
 
 // History 6: all stop in order, and lose power at the next start while they wait for each other. They still count as
 // clean: two of them go on, where witnesses would wait for the third.
-func TestHistory6ACleanStopOutlastsAStartThatIsCutShort(t *testing.T) {
+func TestACleanStopOutlastsAStartThatIsCutShort(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 1)
 		sent := c.batches("t", 0, 0, 100)
@@ -60,7 +60,7 @@ func TestHistory6ACleanStopOutlastsAStartThatIsCutShort(t *testing.T) {
 }
 
 // History 7: all are killed. They have leaders within seconds, and nobody has left an ISR.
-func TestHistory7AllNodesAreKilled(t *testing.T) {
+func TestAllNodesAreKilled(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 1)
 		sent := c.batches("t", 0, 0, 100)
@@ -80,7 +80,7 @@ func TestHistory7AllNodesAreKilled(t *testing.T) {
 
 // History 8: three racks lose power, and only one disk happens to have the last records. Its broker leads, whichever
 // has led before and whichever comes back last.
-func TestHistory8TheLongestLogLeadsAfterAPowerCutOfAll(t *testing.T) {
+func TestTheLongestLogLeadsAfterAPowerCutOfAll(t *testing.T) {
 	for seed := range 9 {
 		lucky, last := 1+seed%3, 1+seed/3
 		t.Run(fmt.Sprintf("%d has most, %d comes last", lucky, last), func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestAPowerCutOfAllCostsASecondAtMost(t *testing.T) {
 
 // History 8, transactions: the power cut takes a marker, or all that the coordinator knew. The transaction ends as far
 // as that is known, and readers of committed records get past it.
-func TestHistory8TransactionsEndAfterAPowerCutOfAll(t *testing.T) {
+func TestTransactionsEndAfterAPowerCutOfAll(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		flushed string // the topic that loses nothing

@@ -112,7 +112,7 @@ func TestANodeThatWasAwayForLongServesAtOnce(t *testing.T) {
 
 // History 1: B lags, C loses its disk while A is down, and B asks C for its vote. C has none until it has caught up: else
 // B would lead without what A and C had acknowledged.
-func TestHistory1AWipedVoterDoesNotVote(t *testing.T) {
+func TestAWipedVoterDoesNotVote(t *testing.T) {
 	inCluster(t, 4, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
 		c.stop(2)
@@ -134,7 +134,7 @@ func TestHistory1AWipedVoterDoesNotVote(t *testing.T) {
 
 // History 4: the data of a node that has always been alone gets company while it serves. One of the others dies before
 // the last has caught up, and the node goes on alone.
-func TestHistory4ASingleNodeGrows(t *testing.T) {
+func TestASingleNodeGrows(t *testing.T) {
 	inCluster(t, 5, 3, nil, func(c *cluster) {
 		c.voters = []int{1}
 		c.begin(1)
@@ -167,7 +167,7 @@ func TestHistory4ASingleNodeGrows(t *testing.T) {
 }
 
 // History 5: a removed voter stays out, whatever its settings say and with or without its disks.
-func TestHistory5ARemovedVoterStaysOut(t *testing.T) {
+func TestARemovedVoterStaysOut(t *testing.T) {
 	inCluster(t, 6, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
 		c.removeVoter(3, 2)
@@ -185,7 +185,7 @@ func TestHistory5ARemovedVoterStaysOut(t *testing.T) {
 }
 
 // History 23: a copy of a node's disks is started elsewhere. One of the two serves, and the cluster goes on.
-func TestHistory23ACopyOfANodeIsStarted(t *testing.T) {
+func TestACopyOfANodeIsStarted(t *testing.T) {
 	for name, id := range map[string]int{"a voter": 3, "a broker": 4} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 7, 3, nil, func(c *cluster) {

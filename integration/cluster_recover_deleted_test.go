@@ -174,7 +174,7 @@ func TestMissedUndoUnderAnotherNameIsKept(t *testing.T) {
 		expectEqual(t, body, status, http.StatusOK)
 		c.sleep(20 * time.Second)
 		c.loseTheVoter()
-		topic, _ := c.inspect(4).Image().HeadingByID(id)
+		topic, _ := c.inspect(4).Image().TopicInfoByID(id)
 		expectEqual(t, "topic name", topic.Name, "old")
 	})
 }

@@ -74,7 +74,7 @@ func TestMissedDeletionsAndCreationsOfTopicsAreKept(t *testing.T) {
 		c.createOn([]int{1}, "created", local)
 		c.sleep(10 * time.Second)
 		describe := func(node int) (topics []string) {
-			for topic := range c.inspect(node).Image().Headings() {
+			for topic := range c.inspect(node).Image().TopicInfos() {
 				topics = append(topics, fmt.Sprint(topic.Name, " ", topic.ID, topic.Configs))
 			}
 			return topics

@@ -36,16 +36,16 @@ func (c *cluster) level(id int) int16 {
 func TestAnOlderReleaseCannotJoin(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.beginAt(command.Level1, 1, 2, 3)
-		refusal := []string{"uses level 1 of firn.version", "supports 0 to 0", "run another release on that node"}
+		rejection := []string{"uses level 1 of firn.version", "supports 0 to 0", "run another release on that node"}
 		c.member(4).features = olderRelease()
 		c.start(4)
-		c.waits(4, 30*time.Second, refusal...)
+		c.waits(4, 30*time.Second, rejection...)
 
 		c.crash(loseAllUnsynced, 3) // a voter that has lost its disks joins like any other node
 		c.wipe(3)
 		c.members[3].features = olderRelease()
 		c.start(3)
-		c.waits(3, 30*time.Second, refusal...)
+		c.waits(3, 30*time.Second, rejection...)
 		c.voting(1, 2, 3)
 		c.members[3].features, c.members[4].features = nil, nil
 		c.begin(3, 4)

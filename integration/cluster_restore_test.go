@@ -28,8 +28,8 @@ func (c *cluster) restore(id int, options firn.RestoreOptions) *firn.RestoreRepo
 	return try(c.tryRestore(id, options)).orFail(c.t)
 }
 
-// refusesRestore checks that a restore is refused, with a reason that has these words.
-func (c *cluster) refusesRestore(id int, options firn.RestoreOptions, words string) {
+// rejectsRestore checks that a restore is refused, with a reason that has these words.
+func (c *cluster) rejectsRestore(id int, options firn.RestoreOptions, words string) {
 	c.t.Helper()
 	if _, err := c.tryRestore(id, options); err == nil || !strings.Contains(err.Error(), words) {
 		c.t.Errorf("a restore on node %d is not refused for %q: %v", id, words, err)
@@ -48,7 +48,7 @@ func TestOneRestoredNodeFoundsTheClusterAnew(t *testing.T) {
 		c.crash(loseAllUnsynced, 1, 2, 3)
 		c.wipe(1, 2, 3)
 
-		c.refusesRestore(4, firn.RestoreOptions{}, "4@HOST:PORT in controller.quorum.voters")
+		c.rejectsRestore(4, firn.RestoreOptions{}, "4@HOST:PORT in controller.quorum.voters")
 		restored := c.restore(3, firn.RestoreOptions{}).Topics[0].Partitions[0].End
 		if restored == 0 {
 			t.Fatal("no record comes back")
@@ -59,7 +59,7 @@ func TestOneRestoredNodeFoundsTheClusterAnew(t *testing.T) {
 		c.create(2, "new")
 
 		c.stop(1, 2, 3)
-		c.refusesRestore(1, firn.RestoreOptions{Cluster: lost, Topics: []string{"events"}}, "a cluster of several nodes")
+		c.rejectsRestore(1, firn.RestoreOptions{Cluster: lost, Topics: []string{"events"}}, "a cluster of several nodes")
 		c.begin(1, 2, 3)
 	})
 }

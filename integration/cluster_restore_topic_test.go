@@ -47,7 +47,7 @@ func TestARestoreDoesNotReplaceADeletedTopicThatCanBeBroughtBack(t *testing.T) {
 		c.deleteTopic("t")
 		c.sleep(5 * time.Second)
 		c.stop(4)
-		c.refusesRestore(4, options, "firn undo topic t")
+		c.rejectsRestore(4, options, "firn undo topic t")
 		c.begin(4)
 		c.undoTopic("t", "")
 		expectSame(t, c.everything("t", 0), sent)
@@ -80,7 +80,7 @@ func TestARestoredTopicTakesNoProducerOfTheNodeForAnOldOne(t *testing.T) {
 	send := func(c *cluster, producerID int64, value string) {
 		b := record.NewBuilder(record.BuilderOptions{ProducerID: producerID})
 		b.Append(time.Now().UnixMilli(), nil, []byte(value))
-		topic, _ := c.inspect(4).Image().Heading("t")
+		topic, _ := c.inspect(4).Image().TopicInfo("t")
 		request := kmsg.NewPtrProduceRequest()
 		request.Topics = []kmsg.ProduceRequestTopic{{
 			Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}},

@@ -62,7 +62,7 @@ func TestTheMinISRThatIsShownIsEnforced(t *testing.T) {
 					t.Errorf("health says %q", said)
 				}
 				c.stop(3)
-				if _, err := c.refusedBy(2, "t"); !errors.Is(err, kerr.NotEnoughReplicas) {
+				if _, err := c.rejectedBy(2, "t"); !errors.Is(err, kerr.NotEnoughReplicas) {
 					t.Errorf("acks=all with one in-sync replica: %v", err)
 				}
 
@@ -78,7 +78,7 @@ func TestTheMinISRThatIsShownIsEnforced(t *testing.T) {
 					t.Errorf("the files are equal, and health says %q", said)
 				}
 				c.stop(3)
-				if _, err := c.refusedBy(2, "t"); err != nil {
+				if _, err := c.rejectedBy(2, "t"); err != nil {
 					t.Errorf("acks=all with min.insync.replicas=1: %v", err)
 				}
 			})

@@ -93,7 +93,7 @@ func TestLeadersOfATieredTopicDie(t *testing.T) {
 
 // History 16: C is away for longer than delete.retention.ms, in which a key is deleted and the log is cleaned. C comes
 // back, and the key stays deleted; what has deleted it goes in the end.
-func TestHistory16WhatWasDeletedWhileANodeWasAwayStaysDeleted(t *testing.T) {
+func TestWhatWasDeletedWhileANodeWasAwayStaysDeleted(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		c.createReplicated("t", 1, listed(compacted(map[string]string{"delete.retention.ms": "60000"}))...)
 		client := c.client()
@@ -132,7 +132,7 @@ func TestHistory16WhatWasDeletedWhileANodeWasAwayStaysDeleted(t *testing.T) {
 }
 
 // History 14: A has uploaded more than C has. C is elected uncleanly, and goes on where the bucket ends.
-func TestHistory14ALeaderWithLessThanTheBucketGoesOnWhereThatEnds(t *testing.T) {
+func TestALeaderWithLessThanTheBucketGoesOnWhereThatEnds(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		const a, b = 4, 5 // the others keep the metadata
 		c.begin(1, 2, 3, a, b)

@@ -280,7 +280,7 @@ func (c *cluster) ready(ids ...int) {
 	}
 }
 
-// serves tells whether a node has started and has not given up since.
+// serves reports whether a node has started and has not given up since.
 func (c *cluster) serves(id int) bool {
 	run := c.members[id].run
 	select {

@@ -12,7 +12,7 @@ import (
 )
 
 // History 15: A has put an object, and B is elected before A's commit. B uploads the range, and A's object is collected.
-func TestHistory15NoSecondCopyOfASegmentStays(t *testing.T) {
+func TestNoSecondCopyOfASegmentStays(t *testing.T) {
 	settings := []string{"firn.tier.gc.grace.ms=1000", "firn.tier.upload.deadline.ms=30000", "firn.tier.reservation.ms=120000"}
 	besideController(t, append(settings, fullSessions), func(c *cluster) {
 		c.createOn([]int{1, 2, 3}, "t", tiered(nil))
@@ -39,7 +39,7 @@ func TestHistory15NoSecondCopyOfASegmentStays(t *testing.T) {
 
 // History 18: C begins at the remote end. Before it has copied anything, A's local log begins later. C begins again at
 // the new remote end.
-func TestHistory18AFollowerBeginsAgainAtTheNewRemoteEnd(t *testing.T) {
+func TestAFollowerBeginsAgainAtTheNewRemoteEnd(t *testing.T) {
 	besideController(t, nil, func(c *cluster) {
 		c.createOn([]int{1, 3, 2}, "t", tiered(nil))
 		c.stop(3)

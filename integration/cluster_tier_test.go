@@ -33,7 +33,7 @@ func (c *cluster) batches(topic string, partition int32, first, count int) []*kg
 }
 
 // History 20: the bucket is away while B restarts. B serves what is local.
-func TestHistory20TheBucketIsAwayWhileANodeRestarts(t *testing.T) {
+func TestTheBucketIsAwayWhileANodeRestarts(t *testing.T) {
 	inCluster(t, 1, 3, nil, func(c *cluster) {
 		c.begin(1, 2, 3)
 		c.createTopic("events", 3, tiered(map[string]string{"local.retention.ms": "-2"}))

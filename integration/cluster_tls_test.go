@@ -109,7 +109,7 @@ func (g *guarded) brokersAre(count int) {
 }
 
 func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
-	for _, test := range []struct{ protocol, mechanism, refusal string }{
+	for _, test := range []struct{ protocol, mechanism, rejection string }{
 		{"SSL", "", "add its principal to super.users"},
 		{"SASL_PLAINTEXT", "PLAIN", "add its principal to super.users"},
 		{"SASL_SSL", "SCRAM-SHA-256", "failed to authenticate"},
@@ -125,8 +125,8 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 				} else {
 					g.waits(4, 3*time.Second, "super.users")
 				}
-				if !g.logged(test.refusal) {
-					g.t.Errorf("the log does not say %q", test.refusal)
+				if !g.logged(test.rejection) {
+					g.t.Errorf("the log does not say %q", test.rejection)
 				}
 				g.createReplicated("tiered", 1)
 				load := g.load("tiered")

@@ -64,7 +64,7 @@ func TestATopicIsRestoredIntoANodeOnlyAfterItsLevelIsRaised(t *testing.T) {
 				c.beginAt(command.Level2, 4)
 				c.stop(4)
 				options := firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}}
-				c.refusesRestore(4, options, command.RaiseCommand(command.Level3))
+				c.rejectsRestore(4, options, command.RaiseCommand(command.Level3))
 				if try(checkpoint.Owner(c.context(), c.bucket, lost)).orFail(t) != lost {
 					t.Fatal("the rejected restore has taken over the old cluster")
 				}

@@ -356,7 +356,7 @@ func TestDeletedTopicsComeAlongInARestore(t *testing.T) {
 		c.crash(loseAllUnsynced, 1, 2, 3, 4)
 		c.wipe(1, 2, 3, 4)
 
-		c.refusesRestore(4, firn.RestoreOptions{Topics: []string{"gone"}, DryRun: true}, "firn undo topic")
+		c.rejectsRestore(4, firn.RestoreOptions{Topics: []string{"gone"}, DryRun: true}, "firn undo topic")
 		reported := c.restore(4, firn.RestoreOptions{}).DeletedTopics
 		if len(reported) != 3 || !slices.ContainsFunc(reported, func(topic firn.RestoredTopic) bool {
 			return topic.ID == keptID && topic.Partitions[0].End == 500

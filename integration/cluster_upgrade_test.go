@@ -49,7 +49,7 @@ func (c *cluster) updateLevel(id int, level int16, kind int8, words ...string) {
 
 // History 21: the next release on each node in turn, and this one again, under load. Everything opens, until the level
 // is raised.
-func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
+func TestReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 	inReplicated(t, 21, func(c *cluster) {
 		c.createReplicated("t", 1)
 		load := c.load("t")
@@ -75,7 +75,7 @@ func TestHistory21ReleasesComeAndGoUntilTheLevelIsRaised(t *testing.T) {
 		load.during("t", func() { c.stop(3) })
 		c.members[3].features = nil
 		c.start(3)
-		c.refuses(3, fmt.Sprintf("uses level %d of firn.version", nextLevel), fmt.Sprint("supports 0 to ", newestLevel))
+		c.rejects(3, fmt.Sprintf("uses level %d of firn.version", nextLevel), fmt.Sprint("supports 0 to ", newestLevel))
 		c.members[3].features = nextRelease()
 		load.during("t", func() { c.begin(3) })
 		stop()

@@ -95,7 +95,7 @@ func TestF70EachCopyOfATieredTopicIsCompacted(t *testing.T) {
 
 // A log that nobody writes to has its tombstones for delete.retention.ms after the last pass, and then they go by
 // themselves, from each copy; who asks for a pass gets those whose time has come.
-func TestF16TombstonesOfALogAtRestGo(t *testing.T) {
+func TestTombstonesOfALogAtRestGo(t *testing.T) {
 	for name, more := range map[string]map[string]string{
 		"local":  {},
 		"tiered": {"remote.storage.enable": "true"},
@@ -130,7 +130,7 @@ func TestF16TombstonesOfALogAtRestGo(t *testing.T) {
 }
 
 // Records without keys go with the first pass, which one line of the log says, and a metric.
-func TestF62RecordsWithoutKeysThatGoAreCounted(t *testing.T) {
+func TestRecordsWithoutKeysThatGoAreCounted(t *testing.T) {
 	run(t, 742, nil, func(s *scenario) {
 		s.createTopic("t", 1, compacted(map[string]string{"cleanup.policy": "delete"}))
 		client := s.client()

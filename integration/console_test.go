@@ -158,9 +158,9 @@ func TestEachNodeShowsTheTopicsAndTheTrafficOfAll(t *testing.T) {
 func TestTopicsAreChangedByTheAPI(t *testing.T) {
 	inReplicated(t, 1, func(c *cluster) {
 		t, v := c.t, c.visitor(c.others(c.controller())[0])
-		wish := view.NewTopic{Name: "orders", Partitions: 2, Replicas: 3, Settings: map[string]string{"retention.ms": "60000"}}
-		v.calls("POST /topics", wish, 200)
-		v.calls("POST /topics", wish, 409)
+		spec := view.NewTopic{Name: "orders", Partitions: 2, Replicas: 3, Settings: map[string]string{"retention.ms": "60000"}}
+		v.calls("POST /topics", spec, 200)
+		v.calls("POST /topics", spec, 409)
 		v.calls("POST /topics", view.NewTopic{Name: "a b"}, 400)
 		v.calls("POST /topics", `{"nme":"x"}`, 400, "nme")
 		v.calls("POST /topics/orders/partitions", view.MorePartitions{Total: 1}, 400)

@@ -327,16 +327,16 @@ func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 		s.produce(s.client(), sent...)
 		s.disks.Files.SetFreeBytes(1_500_000)
 		producer := s.client(kgo.RecordRetries(2), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		var refused error
-		for round := 0; refused == nil && round < 1000; round++ {
+		var rejected error
+		for round := 0; rejected == nil && round < 1000; round++ {
 			batch := numbered("events", 0, 100+10*round, 10, 1000)
-			if refused = producer.ProduceSync(s.context(), batch...).FirstErr(); refused == nil {
+			if rejected = producer.ProduceSync(s.context(), batch...).FirstErr(); rejected == nil {
 				sent = append(sent, batch...)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		if !errors.Is(refused, kerr.KafkaStorageError) {
-			t.Fatalf("a full disk was answered with %v", refused)
+		if !errors.Is(rejected, kerr.KafkaStorageError) {
+			t.Fatalf("a full disk was answered with %v", rejected)
 		}
 		expectSame(t, s.read("events", 0, 0), sent)
 		s.createTopic("more", 1, nil)

@@ -42,7 +42,7 @@ func byScram(user, password string) kgo.Opt {
 	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
 }
 
-// logsIn tells whether a new client gets in. Any other failure than a refusal ends the test.
+// logsIn reports whether a new client gets in. Any other failure than a refusal ends the test.
 func (b *bubble) logsIn(options ...kgo.Opt) bool {
 	b.t.Helper()
 	err := b.client(options...).Ping(b.context())

@@ -11,7 +11,7 @@ import (
 
 // Whoever loses the disk of a topic that was idle loses nothing of it: with the settings there are by default its last
 // segment is in the bucket an hour after its first record. Where a topic is to stay behind, it does.
-func TestF17AnIdleTopicIsWholeAfterItsDiskIsLost(t *testing.T) {
+func TestAnIdleTopicIsWholeAfterItsDiskIsLost(t *testing.T) {
 	run(t, 117, fewJournals, func(s *scenario) {
 		settings := map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"}
 		s.createTopic("idle", 1, settings)

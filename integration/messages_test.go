@@ -190,12 +190,12 @@ func TestAReplayCopiesWhatItsPreviewHasCountedAtItsRate(t *testing.T) {
 		if split := replay(`{"to":"narrow"}`); split.Records != 101 || split.Error != "" {
 			c.t.Errorf("to a topic that takes one record at a time: %+v", split)
 		}
-		if refused := replay(`{"to":"shut"}`); refused.Records > 0 || refused.Range == "" || !strings.Contains(refused.Error, "MESSAGE_TOO_LARGE") {
-			c.t.Errorf("to a topic that refuses: %+v", refused)
+		if rejected := replay(`{"to":"shut"}`); rejected.Records > 0 || rejected.Range == "" || !strings.Contains(rejected.Error, "MESSAGE_TOO_LARGE") {
+			c.t.Errorf("to a topic that refuses: %+v", rejected)
 		}
 		for document, want := range map[string]string{`{"to":"events"}`: "400", `{"to":"x"}`: "404", `{"to":"narrow","keep_partitions":true}`: "409"} {
-			if refused := replay(document); !strings.HasPrefix(refused.Error, want) {
-				c.t.Errorf("%s: %+v", document, refused)
+			if rejected := replay(document); !strings.HasPrefix(rejected.Error, want) {
+				c.t.Errorf("%s: %+v", document, rejected)
 			}
 		}
 	})

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestF4GroupsWhoseNamesAreNoUTF8 are kept under the bytes that their members send, and found by the names that Java
+// TestGroupsWhoseNamesAreNoUTF8 are kept under the bytes that their members send, and found by the names that Java
 // tools read.
-func TestF4GroupsWhoseNamesAreNoUTF8(t *testing.T) {
+func TestGroupsWhoseNamesAreNoUTF8(t *testing.T) {
 	const name, read = "caf\xe9", "caf\uFFFD"
 	run(t, 31, nil, func(s *scenario) {
 		s.createTopic("events", 1, nil)
@@ -60,8 +60,8 @@ func TestF4GroupsWhoseNamesAreNoUTF8(t *testing.T) {
 	})
 }
 
-// TestF4TransactionalIDsThatAreNoUTF8 are found by the names that Java tools read, too.
-func TestF4TransactionalIDsThatAreNoUTF8(t *testing.T) {
+// TestTransactionalIDsThatAreNoUTF8 are found by the names that Java tools read, too.
+func TestTransactionalIDsThatAreNoUTF8(t *testing.T) {
 	run(t, 32, nil, func(s *scenario) {
 		s.createTopic("events", 1, nil)
 		client := s.transactional("caf\xe9")
@@ -81,7 +81,7 @@ func TestF4TransactionalIDsThatAreNoUTF8(t *testing.T) {
 	})
 }
 
-func TestF173MembersAreDescribedInValidUTF8(t *testing.T) {
+func TestMembersAreDescribedInValidUTF8(t *testing.T) {
 	const name, read = "caf\xe9", "caf\uFFFD"
 	run(t, 33, nil, func(s *scenario) {
 		s.createTopic("events", 1, nil)

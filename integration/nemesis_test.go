@@ -162,7 +162,7 @@ func (n *nemesis) breakBucket(fault objectstore.Fault) {
 	n.s.bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: fault})
 }
 
-// attempt does something through an admin client that may be cut off, and tells whether it was answered.
+// attempt does something through an admin client that may be cut off, and reports whether it was answered.
 func (n *nemesis) attempt(do func(ctx context.Context, admin *kadm.Client) error) bool {
 	n.s.t.Helper()
 	ctx, cancel := context.WithTimeout(n.s.context(), 20*time.Second)

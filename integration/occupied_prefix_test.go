@@ -96,7 +96,7 @@ func TestAnExistingClusterDoesNotWarnOfALaterOne(t *testing.T) {
 
 func TestANodeRefusesToCreateAClusterInAnOccupiedPrefix(t *testing.T) {
 	run(t, 99, append([]string{refuseOccupied}, fewJournals...), func(s *scenario) {
-		refuses := func(occupant kafka.UUID) {
+		rejects := func(occupant kafka.UUID) {
 			t.Helper()
 			for range 2 {
 				_, err := s.tryStart()
@@ -105,12 +105,12 @@ func TestANodeRefusesToCreateAClusterInAnOccupiedPrefix(t *testing.T) {
 				}
 			}
 		}
-		refuses(s.occupyAndLoseDisks())
+		rejects(s.occupyAndLoseDisks())
 		s.restore(firn.RestoreOptions{})
 		restored := s.clusterID() // has only its predecessor's segments
 		s.expectOccupied("after the restore", restored, false)
 		s.loseDisks()
-		refuses(restored)
+		rejects(restored)
 		s.settings = append(s.settings, "firn.tier.other.clusters="+restored.String())
 		s.start()
 		s.expectOccupied("after the acknowledgement", restored, false)

@@ -146,7 +146,7 @@ func TestAnOutageThatFillsTheDisk(t *testing.T) {
 		if len(sent) < 1000 {
 			t.Errorf("only %d records found room, then %v", len(sent), err)
 		}
-		if refused := s.total("firn_storage_reserve_refusals_total"); refused == 0 {
+		if rejected := s.total("firn_storage_reserve_refusals_total"); rejected == 0 {
 			t.Error("no producer was refused because of the reserve")
 		}
 		local := s.offsetAt("events", earliestLocal)

@@ -41,7 +41,7 @@ func TestARestoreOnASecondNodeSaysThatItReplacesTheFirst(t *testing.T) {
 		c.crash(loseAllUnsynced, 1, 2, 3)
 		c.wipe(1, 2, 3)
 		first := c.restore(1, firn.RestoreOptions{})
-		c.refusesRestore(2, firn.RestoreOptions{Cluster: lost}, "start this node with empty directories")
+		c.rejectsRestore(2, firn.RestoreOptions{Cluster: lost}, "start this node with empty directories")
 		if second := c.restore(2, firn.RestoreOptions{}); !first.OtherNodes || first.RestoredBefore || !second.RestoredBefore {
 			t.Errorf("%+v, and then %+v", first, second)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// TestF13WhatABrokerWithoutSecurityAnswers to tools that ask for ACLs, quotas and users when they start.
-func TestF13WhatABrokerWithoutSecurityAnswers(t *testing.T) {
+// TestWhatABrokerWithoutSecurityAnswers to tools that ask for ACLs, quotas and users when they start.
+func TestWhatABrokerWithoutSecurityAnswers(t *testing.T) {
 	run(t, 33, nil, func(s *scenario) {
 		admin := s.admin()
 		brokers := try(admin.ApiVersions(s.context())).orFail(t)

@@ -114,14 +114,14 @@ func topicModel() porcupine.Model {
 		Init: func() any { return topicState{} },
 		Step: func(state, input, output any) (bool, any) {
 			before, change, outcome := state.(topicState), input.(topicChange), output.(topicOutcome)
-			after, refusal := before.next(change)
+			after, rejection := before.next(change)
 			switch {
 			case outcome.unknown: // it ends after everything else, where it may as well not have been made
 				return true, after
 			case change.kind == readTopic:
 				return outcome.state == before, before
 			}
-			return outcome.err == refusal, after
+			return outcome.err == rejection, after
 		},
 		DescribeOperation: func(input, output any) string { return fmt.Sprintf("%v: %v", input, output) },
 		DescribeState:     func(state any) string { return state.(topicState).String() },
@@ -204,20 +204,20 @@ func TestTheCheckerOfTopicsFindsContradictions(t *testing.T) {
 		return porcupine.Operation{Call: from, Input: change, Output: outcome, Return: to}
 	}
 	done, unknown := topicOutcome{}, topicOutcome{unknown: true}
-	refused := func(err error) topicOutcome { return topicOutcome{err: err} }
+	rejected := func(err error) topicOutcome { return topicOutcome{err: err} }
 	for name, test := range map[string]struct {
 		possible bool
 		history  []porcupine.Operation
 	}{
 		"one of two concurrent creations": {true, []porcupine.Operation{
-			at(1, 5, create, refused(kerr.TopicAlreadyExists)), at(2, 6, create, done),
+			at(1, 5, create, rejected(kerr.TopicAlreadyExists)), at(2, 6, create, done),
 		}},
 		"two creations": {false, []porcupine.Operation{at(1, 5, create, done), at(2, 6, create, done)}},
 		"a topic that is there already, though it was deleted": {false, []porcupine.Operation{
-			at(1, 2, create, done), at(3, 4, remove, done), at(5, 6, create, refused(kerr.TopicAlreadyExists)),
+			at(1, 2, create, done), at(3, 4, remove, done), at(5, 6, create, rejected(kerr.TopicAlreadyExists)),
 		}},
 		"an unknown creation that took place": {true, []porcupine.Operation{
-			at(1, math.MaxInt64, create, unknown), at(5, 6, remove, refused(kerr.UnknownTopicOrPartition)), at(7, 8, grow, done),
+			at(1, math.MaxInt64, create, unknown), at(5, 6, remove, rejected(kerr.UnknownTopicOrPartition)), at(7, 8, grow, done),
 		}},
 		"an unknown creation that did not": {true, []porcupine.Operation{
 			at(1, math.MaxInt64, create, unknown), at(5, 6, create, done),

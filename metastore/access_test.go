@@ -95,7 +95,7 @@ func TestAccessRulesAreGuardedAgainstTheFirstRelease(t *testing.T) {
 				_, err := parseRecord("settings", value, (*command.Cursor).Configs) // as that release loads them
 				return err
 			})
-			if refused := err != nil; refused != (i == 0) {
+			if rejected := err != nil; rejected != (i == 0) {
 				t.Errorf("after %+v: %v", cmd, err)
 			}
 		}

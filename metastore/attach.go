@@ -32,15 +32,15 @@ func (t *transition) checkAttached(cmd command.Command) error {
 	case command.DropDeleted:
 		id = cmd.ID
 	case command.AlterConfigs:
-		if topic, _ := t.image.Heading(cmd.Name); topic.Attached() && cmd.Resource == command.ResourceTopic {
+		if topic, _ := t.image.TopicInfo(cmd.Name); topic.Attached() && cmd.Resource == command.ResourceTopic {
 			return topic.CheckConfigs(alter(topic.Configs, cmd.Ops))
 		}
 	default:
 		return nil
 	}
-	topic, _ := t.image.HeadingByID(id)
+	topic, _ := t.image.TopicInfoByID(id)
 	if deleted, found := t.image.Deleted(id); found {
-		topic = deleted.Topic.Heading()
+		topic = deleted.Topic.TopicInfo()
 	}
 	if topic.Attached() {
 		return image.ReadOnlyError(topic, kafka.PolicyViolation)

@@ -26,7 +26,7 @@ func (t *transition) followSource(cmd command.FollowSource) (any, error) {
 		t.removeAttached(cmd.Cluster, id)
 	}
 	for _, id := range cmd.Suspended {
-		if topic, _ := t.image.HeadingByID(id); topic.Source == cmd.Cluster {
+		if topic, _ := t.image.TopicInfoByID(id); topic.Source == cmd.Cluster {
 			t.note(t.deleteTopic(command.DeleteTopic{ID: id, Keep: true, DeletedAt: max(cmd.CheckpointAt, 1)}))
 		}
 	}
@@ -75,7 +75,7 @@ func (t *transition) checkFollow(cmd *command.FollowSource) error {
 
 // removeAttached forgets a live or suspended topic of a source.
 func (t *transition) removeAttached(source kafka.UUID, id kafka.TopicID) {
-	if topic, _ := t.image.HeadingByID(id); topic.Source == source {
+	if topic, _ := t.image.TopicInfoByID(id); topic.Source == source {
 		t.note(t.deleteTopic(command.DeleteTopic{ID: id}))
 	}
 	if deleted, found := t.image.Deleted(id); found && deleted.Topic.Source == source {
@@ -129,7 +129,7 @@ func (t *transition) setAttached(source kafka.UUID, wanted *command.AttachedTopi
 func (t *transition) replaceManifest(source kafka.UUID, m *command.AttachedManifest) {
 	tp := m.Partition
 	before, found := t.image.PartitionByID(tp)
-	if topic, _ := t.image.HeadingByID(tp.ID); !found || topic.Source != source {
+	if topic, _ := t.image.TopicInfoByID(tp.ID); !found || topic.Source != source {
 		return
 	}
 	next := *before

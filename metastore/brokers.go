@@ -12,7 +12,7 @@ import (
 
 // applyDecision runs a command that carries what the controller has decided about brokers and their partitions (package
 // controller). It is checked against what has happened since, and stored.
-func (t *transition) applyDecision(cmd command.Command) (result any, refusal error) {
+func (t *transition) applyDecision(cmd command.Command) (result any, rejection error) {
 	switch cmd := cmd.(type) {
 	case command.AdmitBroker:
 		return t.admitBroker(cmd)

@@ -56,7 +56,7 @@ func inCluster(t *testing.T, voters int, test func(t *testing.T, c *cluster)) {
 	})
 }
 
-// listens tells whether a node has a listener: those that the settings name have.
+// listens reports whether a node has a listener: those that the settings name have.
 func listens(voters []quorum.Voter, id kafka.BrokerID) bool {
 	return slices.ContainsFunc(voters, func(voter quorum.Voter) bool { return voter.Address == host(id)+":9093" })
 }

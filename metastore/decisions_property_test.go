@@ -102,7 +102,7 @@ func (c *court) decide() command.Command {
 	case 7:
 		return command.BumpLeaderEpochs{Broker: id}
 	case 8:
-		return c.wish(img, id)
+		return c.isrChange(img, id)
 	case 9:
 		return command.ChangePartitions{Changes: controller.Reassign(img, nil)}
 	case 10:
@@ -145,31 +145,31 @@ func (c *court) beat(img *image.Image, id kafka.BrokerID) command.Command {
 	return cmd
 }
 
-// wish has a broker ask for in-sync replicas of all that it leads.
-func (c *court) wish(img *image.Image, id kafka.BrokerID) command.Command {
+// isrChange has a broker ask for in-sync replicas of all that it leads.
+func (c *court) isrChange(img *image.Image, id kafka.BrokerID) command.Command {
 	broker, known := img.Broker(id)
 	if !known {
 		return nil
 	}
-	var wishes []command.ISRWish
+	var isrChanges []command.ISRChange
 	for topic := range img.Topics() {
 		for i, p := range topic.Partitions {
 			if p.Leader != id {
 				continue
 			}
-			wish := command.ISRWish{
+			isrChange := command.ISRChange{
 				Partition:   kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)},
 				LeaderEpoch: p.Epoch, PartitionEpoch: p.PartitionEpoch,
 			}
 			for _, replica := range p.Replicas {
 				if other, known := img.Broker(replica); known && (replica == id || c.chance("in sync", 2)) {
-					wish.ISR = append(wish.ISR, command.ISRMember{ID: replica, Epoch: other.Epoch})
+					isrChange.ISR = append(isrChange.ISR, command.ISRMember{ID: replica, Epoch: other.Epoch})
 				}
 			}
-			wishes = append(wishes, wish)
+			isrChanges = append(isrChanges, isrChange)
 		}
 	}
-	decision, err := controller.ChangeISR(img, id, broker.Epoch, wishes)
+	decision, err := controller.ChangeISR(img, id, broker.Epoch, isrChanges)
 	if err != nil {
 		c.rt.Fatal(err)
 	}
@@ -230,8 +230,8 @@ func (c *court) commit(cmd command.Command) {
 	c.rt.Helper()
 	before := c.image
 	c.log = append(c.log, cmd)
-	if _, refusal := apply(c.machine, cmd); refusal != nil && kafka.CodeOf(refusal) == kafka.UnknownServerError {
-		c.rt.Fatalf("%#v is refused without a code: %v", cmd, refusal)
+	if _, rejection := apply(c.machine, cmd); rejection != nil && kafka.CodeOf(rejection) == kafka.UnknownServerError {
+		c.rt.Fatalf("%#v is refused without a code: %v", cmd, rejection)
 	}
 	c.before = append(c.before, before)[max(0, len(c.before)-4):]
 	for topic := range c.image.Topics() {
@@ -264,7 +264,7 @@ func (c *court) settle() {
 		c.commit(command.ChangePartitions{Changes: changes})
 	}
 	minimum := int32(c.draw("minimum", 1, 3))
-	if changes := controller.Minimums(c.image, func(image.Heading) int32 { return minimum }); len(changes) > 0 {
+	if changes := controller.Minimums(c.image, func(image.TopicInfo) int32 { return minimum }); len(changes) > 0 {
 		c.commit(command.ChangePartitions{Changes: changes})
 	}
 	if more := controller.Follow(c.image, c.sessions); len(more) > 0 {

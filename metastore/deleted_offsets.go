@@ -18,7 +18,7 @@ func savedOffsetsKey(topic kafka.TopicID, group string) []byte {
 
 func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 	_, deleted := t.image.Deleted(cmd.TopicID)
-	if _, exists := t.image.HeadingByID(cmd.TopicID); !exists && !deleted {
+	if _, exists := t.image.TopicInfoByID(cmd.TopicID); !exists && !deleted {
 		return
 	}
 	var ends undoEnds

@@ -37,13 +37,13 @@ func (t *transition) settleDirectories(broker *image.Broker) {
 	}
 }
 
-// loses tells whether a broker leads a partition, or is in sync, without the directory where the partition lies.
+// loses reports whether a broker leads a partition, or is in sync, without the directory where the partition lies.
 func loses(p *image.Partition, broker *image.Broker) bool {
 	return (p.Leader == broker.ID || slices.Contains(p.ISR, broker.ID)) && !broker.Serves(p.Directory(broker.ID))
 }
 
-// regains tells whether a broker is the one that may lead a partition again: the only one that ever had its records, as
-// an empty ISR with one replica says.
+// regains reports whether a broker is the one that may lead a partition again: the only one that ever had its records,
+// as an empty ISR with one replica says.
 func regains(p *image.Partition, broker *image.Broker) bool {
 	return p.Leader == kafka.NoBroker && len(p.ISR) == 0 && slices.Equal(p.Replicas, []kafka.BrokerID{broker.ID}) &&
 		broker.Serves(p.Directory(broker.ID))

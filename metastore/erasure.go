@@ -31,11 +31,11 @@ func (t *transition) applyErasure(cmd command.Command) (any, error) {
 
 // checkErasing rejects the changes that would take a topic's records out of the reach of a running erasure.
 func (t *transition) checkErasing(cmd command.Command) error {
-	var topic image.Heading
+	var topic image.TopicInfo
 	var action string
 	switch cmd := cmd.(type) {
 	case command.AlterConfigs:
-		topic, _ = t.image.Heading(cmd.Name)
+		topic, _ = t.image.TopicInfo(cmd.Name)
 		if cmd.Resource == command.ResourceTopic && !settings.IsTiered(alter(topic.Configs, cmd.Ops)) {
 			action = "disable tiered storage for"
 		}
@@ -45,10 +45,10 @@ func (t *transition) checkErasing(cmd command.Command) error {
 			action = "add a table with decoded keys to"
 		}
 	case command.EmptyTier:
-		topic, _ = t.image.HeadingByID(cmd.Partition.ID)
+		topic, _ = t.image.TopicInfoByID(cmd.Partition.ID)
 		action = "remove the remote segments of"
 	case command.DeleteTopic:
-		if topic, _ = t.image.HeadingByID(cmd.ID); cmd.Keep && cmd.DeletedAt == 0 {
+		if topic, _ = t.image.TopicInfoByID(cmd.ID); cmd.Keep && cmd.DeletedAt == 0 {
 			action = "keep the objects of"
 		}
 	}
@@ -91,7 +91,7 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 
 func (t *transition) checkOrder(e *image.Erasure, topic *image.Topic) error {
 	if topic.Attached() {
-		return image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+		return image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
 	}
 	if err := settings.CheckErasable(topic.Name, topic.Configs); err != nil {
 		return err
@@ -189,7 +189,7 @@ func (t *transition) erasureAt(id kafka.UUID, stages ...image.ErasureStage) (*im
 	if !found || isDone(e) || !slices.Contains(stages, e.Stage) {
 		return nil, fmt.Errorf("erasure %s is not %s: %w", id.Hex(), stages[0], command.ErrTierMoved)
 	}
-	if topic, found := t.image.HeadingByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
+	if topic, found := t.image.TopicInfoByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
 		return nil, settings.HeldError(topic.Name)
 	}
 	return new(*e), nil
@@ -262,7 +262,7 @@ func (t *transition) advanceErasure(cmd command.AdvanceErasure) error {
 	if err != nil {
 		return err
 	}
-	topic, _ := t.image.HeadingByID(e.TopicID)
+	topic, _ := t.image.TopicInfoByID(e.TopicID)
 	_, deleted := t.image.Deleted(e.TopicID)
 	last := e.Stage == image.ErasureConfirming
 	if len(e.Unread(t.image))+len(e.Unconfirmed(t.image)) > 0 || deleted && e.Stage < image.ErasureFinishing ||

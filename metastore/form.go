@@ -74,7 +74,7 @@ func (s *Store) form(ctx context.Context) error {
 	}
 }
 
-// mayLeadElsewhere tells whether all that the settings name is one address that nobody vouches for. The name of a
+// mayLeadElsewhere reports whether all that the settings name is one address that nobody vouches for. The name of a
 // service leads each node to itself alone as long as it does not know the others, and each would begin a cluster.
 func (s *Store) mayLeadElsewhere() bool {
 	voters := s.options.Cluster.Voters

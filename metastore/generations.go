@@ -82,7 +82,7 @@ func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
 			}
 		}
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if !topic.Attached() {
 			add(topic.Origins)
 		}

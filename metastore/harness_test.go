@@ -309,7 +309,7 @@ func (n *node) powerCut(rng *rand.Rand) *vfs.MemFS {
 	return n.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 }
 
-// rewriting tells whether golden files are to be written anew. The flag is that of the data-driven tests.
+// rewriting reports whether golden files are to be written anew. The flag is that of the data-driven tests.
 func rewriting() bool {
 	rewrite := flag.Lookup("rewrite")
 	return rewrite != nil && rewrite.Value.String() == "true"

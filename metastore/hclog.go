@@ -37,7 +37,7 @@ func (l raftLogger) Log(level hclog.Level, message string, args ...any) {
 	l.logger.Log(context.Background(), target, "raft: "+message, plain(args)...)
 }
 
-// isAboutConnections tells whether raft complains about another node that is away, which it does at each attempt. Its
+// isAboutConnections reports whether raft complains about another node that is away, which it does at each attempt. Its
 // leader says "failed to contact" besides, which it repeats a few times only.
 func isAboutConnections(message string) bool {
 	switch message {
@@ -49,7 +49,7 @@ func isAboutConnections(message string) bool {
 	return false
 }
 
-// isUsual tells whether raft complains about what happens whenever a node joins or a leader goes.
+// isUsual reports whether raft complains about what happens whenever a node joins or a leader goes.
 func isUsual(message string) bool {
 	for _, begins := range []string{
 		"appendEntries rejected", "failed to get previous log", "previous log term mis-match", "clearing log suffix",

@@ -41,7 +41,7 @@ func (t *transition) advanceShown(cmd command.AdvanceStart) (any, error) {
 // crossesGap reports whether a link removes all records before a gap, because the outcome of a transaction among them
 // is unknown. The copy cannot continue until they are gone.
 func (t *transition) crossesGap(cmd command.AdvanceStart, tier image.TierState) bool {
-	topic, _ := t.image.HeadingByID(cmd.Partition.ID)
+	topic, _ := t.image.TopicInfoByID(cmd.Partition.ID)
 	return topic.Link.Is(image.LinkCopying) && !topic.Link.Keep && cmd.Start >= max(tier.End, tier.ShownStart()) &&
 		t.image.FeatureLevel(command.Feature) >= command.Level9
 }
@@ -68,7 +68,7 @@ func (t *transition) checkEmptyTier(tp kafka.TopicIDPartition, tier image.TierSt
 	if tier.Undo.Hides() {
 		return hiddenError(tier)
 	}
-	if topic, _ := t.image.HeadingByID(tp.ID); t.atLevel3() && settings.IsTiered(topic.Configs) {
+	if topic, _ := t.image.TopicInfoByID(tp.ID); t.atLevel3() && settings.IsTiered(topic.Configs) {
 		return fmt.Errorf("tiered storage is enabled: %w", command.ErrTierMoved)
 	}
 	return nil
@@ -77,7 +77,7 @@ func (t *transition) checkEmptyTier(tp kafka.TopicIDPartition, tier image.TierSt
 func (t *transition) atLevel3() bool { return t.image.FeatureLevel(command.Feature) >= command.Level3 }
 
 func (t *transition) showRecords(cmd command.ShowRecords) error {
-	topic, found := t.image.HeadingByID(cmd.TopicID)
+	topic, found := t.image.TopicInfoByID(cmd.TopicID)
 	if !found {
 		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
 	}
@@ -96,7 +96,7 @@ func (t *transition) showRecords(cmd command.ShowRecords) error {
 }
 
 func (t *transition) dropRecords(cmd command.DropRecords) error {
-	if _, found := t.image.HeadingByID(cmd.TopicID); !found {
+	if _, found := t.image.TopicInfoByID(cmd.TopicID); !found {
 		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
 	}
 	// Other nodes' clocks may lag behind this one, and 0 is due by all of them.
@@ -139,7 +139,7 @@ func (t *transition) delayCleaner(cmd command.DelayCleaner) (any, error) {
 }
 
 // applyHidden runs a command about hidden records.
-func (t *transition) applyHidden(cmd command.Command) (result any, refusal error) {
+func (t *transition) applyHidden(cmd command.Command) (result any, rejection error) {
 	switch cmd := cmd.(type) {
 	case command.HideRecords:
 		return t.hideRecords(cmd)

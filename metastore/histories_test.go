@@ -79,7 +79,7 @@ func TestNothingBeginsAtAnAddressOfSeveralNodes(t *testing.T) {
 }
 
 // History 2: nobody forms or joins anything where the lists differ, or where a node of another cluster answers.
-func TestHistory2NodesWithOtherSettingsFormNothing(t *testing.T) {
+func TestNodesWithOtherSettingsFormNothing(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.start(1)
 		c.start(3)
@@ -169,7 +169,7 @@ func TestTwoOfThreeAreLostAndComeBack(t *testing.T) {
 
 // History 1: B lags, C loses its disk while A is down, and B asks C for its vote. C has none until it has caught up:
 // else B would lead without what A and C had acknowledged.
-func TestHistory1AWipedVoterDoesNotVote(t *testing.T) {
+func TestAWipedVoterDoesNotVote(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		for id := range kafka.BrokerID(3) {
 			c.start(id + 1)
@@ -195,7 +195,7 @@ func TestHistory1AWipedVoterDoesNotVote(t *testing.T) {
 }
 
 // History 3: the founder dies, and one or both of the others are wiped.
-func TestHistory3TheFounderDies(t *testing.T) {
+func TestTheFounderDies(t *testing.T) {
 	for _, wiped := range [][]kafka.BrokerID{{3}, {2, 3}} {
 		for _, after := range []int{0, 10, 50, 200, 400, 600, 800, 2000} {
 			t.Run(fmt.Sprint(wiped, " after ", after, " ms"), func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestHistory3TheFounderDies(t *testing.T) {
 
 // History 4: the data of a node that has always been alone gets company while it serves. One of the others dies before
 // the last has caught up, and the node goes on alone.
-func TestHistory4ASingleNodeGrows(t *testing.T) {
+func TestASingleNodeGrows(t *testing.T) {
 	for _, withIDs := range []bool{true, false} {
 		t.Run(fmt.Sprint("ids in the settings ", withIDs), func(t *testing.T) {
 			inCluster(t, 3, func(t *testing.T, c *cluster) {
@@ -285,7 +285,7 @@ func testGrowth(t *testing.T, c *cluster) {
 }
 
 // History 5: a removed voter stays out, whatever its settings say and with or without its disk.
-func TestHistory5ARemovedVoterStaysOut(t *testing.T) {
+func TestARemovedVoterStaysOut(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		for id := range kafka.BrokerID(3) {
 			c.start(id + 1)

@@ -38,7 +38,7 @@ func (t *transition) checkHold(cmd command.Command) error {
 			return settings.CheckHoldChange(topic.Name, topic.Configs, alter(topic.Configs, cmd.Ops))
 		}
 	}
-	if topic, found := t.image.HeadingByID(id); found && settings.IsHeld(topic.Configs) {
+	if topic, found := t.image.TopicInfoByID(id); found && settings.IsHeld(topic.Configs) {
 		return settings.HeldError(topic.Name)
 	}
 	return nil

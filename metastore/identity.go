@@ -123,7 +123,7 @@ func (s *Store) belong(cluster kafka.UUID) error {
 	return nil
 }
 
-// isEmpty tells whether this node has no metadata at all.
+// isEmpty reports whether this node has no metadata at all.
 func (s *Store) isEmpty() bool {
 	_, last := s.logRange()
 	if last > 0 {
@@ -169,7 +169,7 @@ func (s *Store) listed() []quorum.Voter {
 	return voters
 }
 
-// knowsVoters tells whether it is known of each node that ought to vote which one it is.
+// knowsVoters reports whether it is known of each node that ought to vote which one it is.
 func (s *Store) knowsVoters() bool {
 	return len(s.Latest().Voters) > 0 || len(s.listed()) == len(s.options.Cluster.Voters)
 }

@@ -38,7 +38,7 @@ func FirstCommands(id kafka.UUID, level int16) []command.Command {
 	return append(commands, command.InitCluster{ClusterID: id})
 }
 
-// CheckLevel tells whether all other nodes that follow the metadata log know a level of a feature, by what they have
+// CheckLevel reports whether all other nodes that follow the metadata log know a level of a feature, by what they have
 // reported to this one, which must lead. A broker that is silent is left to its registration. A node that is a
 // controller only has none: it must have been heard from.
 func (s *Store) CheckLevel(name string, level int16) error {

@@ -15,11 +15,11 @@ import (
 func (t *transition) checkLinked(cmd command.Command) error {
 	switch cmd := cmd.(type) {
 	case command.CreatePartitions:
-		if topic, _ := t.image.HeadingByID(cmd.TopicID); topic.Linked() {
+		if topic, _ := t.image.TopicInfoByID(cmd.TopicID); topic.Linked() {
 			return image.LinkedError(topic, kafka.PolicyViolation)
 		}
 	case command.DeleteTopic:
-		if topic, _ := t.image.HeadingByID(cmd.ID); topic.Link.Is(image.LinkSealed) {
+		if topic, _ := t.image.TopicInfoByID(cmd.ID); topic.Link.Is(image.LinkSealed) {
 			return fmt.Errorf("link %q is changing the state of topic %q: try again when that is done: %w",
 				topic.Link.Name, topic.Name, kafka.PolicyViolation)
 		}
@@ -57,7 +57,7 @@ func (t *transition) checkLinkChange(cmd command.ChangeLink) error {
 		}
 	}
 	for _, change := range cmd.Topics {
-		topic, found := t.image.HeadingByID(change.ID)
+		topic, found := t.image.TopicInfoByID(change.ID)
 		switch {
 		case !found || cmp.Or(topic.Link, &image.TopicLink{}).Revision != change.Revision:
 			return changedMeanwhile("topic", cmp.Or(topic.Name, change.ID.String()))
@@ -118,7 +118,7 @@ func epochAt(epochs []kafka.LeaderEpoch, index int) kafka.LeaderEpoch {
 func (t *transition) raiseLeaderEpochs(cmd command.RaiseLeaderEpochs) {
 	for _, floor := range cmd.Partitions {
 		tp := floor.Partition
-		topic, _ := t.image.HeadingByID(tp.ID)
+		topic, _ := t.image.TopicInfoByID(tp.ID)
 		before, found := t.image.PartitionByID(tp)
 		if !found || !topic.Link.Is(image.LinkCopying) || before.Epoch >= floor.AtLeast ||
 			floor.AtLeast > command.MaxLinkEpoch {

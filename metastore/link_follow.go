@@ -59,8 +59,8 @@ func (t *transition) createLinked(link *image.Link, wanted *command.FollowedTopi
 
 // deleteCopy deletes the topic that a new copy replaces.
 func (t *transition) deleteCopy(link *image.Link, wanted *command.FollowedTopic) error {
-	old, _ := t.image.HeadingByID(wanted.Replaces.ID)
-	_, taken := t.image.HeadingByID(wanted.ID)
+	old, _ := t.image.TopicInfoByID(wanted.Replaces.ID)
+	_, taken := t.image.TopicInfoByID(wanted.ID)
 	if !old.Linked() || old.Link.Name != link.Name || old.Name != wanted.Name || old.Link.Is(image.LinkEnding) ||
 		taken || wanted.ID.IsZero() || t.isDeleted(wanted.ID) {
 		return changedMeanwhile("topic", wanted.Name)

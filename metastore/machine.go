@@ -58,7 +58,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		m.committed(last.Index, last.Term)
 	}
 	if m.err != nil {
-		return m.refuseAll(responses)
+		return m.rejectAll(responses)
 	}
 	batch := m.db.NewReadWriteBatch()
 	defer batch.Close()
@@ -71,7 +71,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		step, outcome, err := applyEntry(batch, next, entry)
 		if err != nil {
 			m.stop(fmt.Errorf("apply entry %d of the metadata log: %w", entry.Index, err))
-			return m.refuseAll(responses)
+			return m.rejectAll(responses)
 		}
 		next = step.image
 		responses[i] = outcome
@@ -89,7 +89,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 	}
 	if err := batch.Commit(durability); err != nil {
 		m.stop(err)
-		return m.refuseAll(responses)
+		return m.rejectAll(responses)
 	}
 	m.image = next
 	m.metrics.appliedIndex.Set(float64(next.Index))
@@ -120,8 +120,8 @@ func (m *machine) stop(err error) {
 	m.fail(err)
 }
 
-// refuseAll answers commands that a stopped state machine gets: they are in the log, and will be applied some day.
-func (m *machine) refuseAll(responses []any) []any {
+// rejectAll answers commands that a stopped state machine gets: they are in the log, and will be applied some day.
+func (m *machine) rejectAll(responses []any) []any {
 	for i := range responses {
 		responses[i] = &applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, m.err)}
 	}

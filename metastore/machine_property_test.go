@@ -162,15 +162,15 @@ func TestTheStateMachineIsAFunctionOfItsLog(t *testing.T) {
 			cmd := drawCommand(rt, m, uploads)
 			cmds = append(cmds, cmd)
 			before := describe(m.image)
-			_, refusal := apply(m, cmd)
-			uploads.follow(m, cmd, refusal)
-			if refusal != nil && kafka.CodeOf(refusal) == kafka.UnknownServerError {
-				rt.Fatalf("%#v is refused without a code: %v", cmd, refusal)
+			_, rejection := apply(m, cmd)
+			uploads.follow(m, cmd, rejection)
+			if rejection != nil && kafka.CodeOf(rejection) == kafka.UnknownServerError {
+				rt.Fatalf("%#v is refused without a code: %v", cmd, rejection)
 			}
-			if refusal == nil {
+			if rejection == nil {
 				checkTier(rt, m, uploads)
 			}
-			if refusal != nil && withoutIndex(before) != withoutIndex(describe(m.image)) {
+			if rejection != nil && withoutIndex(before) != withoutIndex(describe(m.image)) {
 				rt.Fatalf("command %d, %#v, is refused and changes the image:\n%s%s", i, cmd, before, describe(m.image))
 			}
 		}
@@ -338,8 +338,8 @@ func (u *uploadsSeen) discard(cmd *command.ReplaceRange, item command.Item) {
 	}
 }
 
-func (u *uploadsSeen) follow(m *machine, cmd command.Command, refusal error) {
-	if refusal != nil {
+func (u *uploadsSeen) follow(m *machine, cmd command.Command, rejection error) {
+	if rejection != nil {
 		return
 	}
 	switch cmd := cmd.(type) {

@@ -49,7 +49,7 @@ func outcomeText(result any, err error) string {
 	case nil:
 	case []command.TopicResult:
 		for _, topic := range result {
-			fmt.Fprintf(&out, "%s: %s\n", topic.Name, refusalText(topic.Err))
+			fmt.Fprintf(&out, "%s: %s\n", topic.Name, rejectionText(topic.Err))
 		}
 	case kafka.UUID:
 		fmt.Fprintf(&out, "%s\n", idText(result))
@@ -59,13 +59,13 @@ func outcomeText(result any, err error) string {
 		fmt.Fprintf(&out, "%+v\n", result)
 	}
 	if err != nil || result == nil {
-		fmt.Fprintf(&out, "%s\n", refusalText(err))
+		fmt.Fprintf(&out, "%s\n", rejectionText(err))
 	}
 	return out.String()
 }
 
-// refusalText prints an error and the code that a client would get for it.
-func refusalText(err error) string {
+// rejectionText prints an error and the code that a client would get for it.
+func rejectionText(err error) string {
 	if err == nil {
 		return "ok"
 	}

@@ -73,7 +73,7 @@ func (m *members) begin() {
 // report takes in what a node says.
 func (m *members) report(from peer.Identity, message reportMessage) account {
 	if err := m.readable(from.Node, message.features); err != nil {
-		return account{elapsedMs: m.store.ElapsedMs(), refusal: err.Error()}
+		return account{elapsedMs: m.store.ElapsedMs(), rejection: err.Error()}
 	}
 	last := message.lastIndex
 	committed := m.store.raft.Load().CommitIndex()
@@ -94,16 +94,16 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 	}
 	said := account{elapsedMs: m.store.ElapsedMs(), unreachable: m.store.addressOf(from.Node) == ""}
 	if from.Node == m.store.options.NodeID {
-		said.refusal = fmt.Sprintf("node %d is the leader: two nodes have the same node.id", from.Node)
+		said.rejection = fmt.Sprintf("node %d is the leader: two nodes have the same node.id", from.Node)
 	} else if !m.follows(from.Directory) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		said.refusal = m.reason
+		said.rejection = m.reason
 	}
 	return said
 }
 
-// readable tells whether a node can read what this cluster writes. A cluster at level 0 goes to level 1 as soon as
+// readable reports whether a node can read what this cluster writes. A cluster at level 0 goes to level 1 as soon as
 // somebody has joined.
 func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange) error {
 	img := m.store.Latest()
@@ -329,7 +329,7 @@ func (m *members) latest() map[kafka.UUID]report {
 	return reports
 }
 
-// answers tells whether a node's old directory is still there: at its address or, if it has none, by its reports.
+// answers reports whether a node's old directory is still there: at its address or, if it has none, by its reports.
 func (m *members) answers(ctx context.Context, node kafka.BrokerID, old kafka.UUID) bool {
 	if address := m.store.addressOf(node); address != "" {
 		if by, _, err := m.store.greet(ctx, address); err == nil {

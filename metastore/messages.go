@@ -100,18 +100,18 @@ type account struct {
 	elapsedMs int64
 	// unreachable says that the leader knows no address of the node, which has to offer connections.
 	unreachable bool
-	refusal     string // why the node cannot follow the log; empty if it can
+	rejection   string // why the node cannot follow the log; empty if it can
 }
 
 func (a account) encode() []byte {
 	dst := binary.AppendVarint([]byte{messageVersion}, a.elapsedMs)
 	dst = command.AppendBool(dst, a.unreachable)
-	return command.AppendString(dst, a.refusal)
+	return command.AppendString(dst, a.rejection)
 }
 
 func parseAccount(data []byte) (account, error) {
 	return parseMessage("the leader's status", data, func(c *command.Cursor) account {
-		return account{elapsedMs: c.Int64(), unreachable: c.Bool(), refusal: c.String()}
+		return account{elapsedMs: c.Int64(), unreachable: c.Bool(), rejection: c.String()}
 	})
 }
 

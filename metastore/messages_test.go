@@ -20,7 +20,7 @@ func TestMessagesBetweenNodes(t *testing.T) {
 	checkMessage(t, said, said.encodeFor(nil), parseGreeting)
 	said.level = 2
 	checkMessage(t, said, said.encodeFor([]byte{greetingWithLevel}), parseGreeting)
-	answered := account{elapsedMs: 300, unreachable: true, refusal: "no"}
+	answered := account{elapsedMs: 300, unreachable: true, rejection: "no"}
 	checkMessage(t, answered, answered.encode(), parseAccount)
 	reported := reportMessage{lastIndex: 300, features: []command.FeatureRange{{Name: "f", Min: 1, Max: 2}}}
 	checkMessage(t, reported, reported.encode(), parseReport)

@@ -38,7 +38,7 @@ func worded(text string, sentinel error) error {
 
 func TestOutcomesKeepTheirEncoding(t *testing.T) {
 	moved := worded("the tier state has moved on", command.ErrTierMoved)
-	refused := fmt.Errorf("topic %q: %w", "a", kafka.TopicAlreadyExists)
+	rejected := fmt.Errorf("topic %q: %w", "a", kafka.TopicAlreadyExists)
 	outcomes := []applied{
 		{},
 		{err: errors.New("no code")},
@@ -53,7 +53,7 @@ func TestOutcomesKeepTheirEncoding(t *testing.T) {
 		{result: int64(-3)},
 		{result: command.BrokerRegistration{Epoch: 12}},
 		{result: command.ProducerIDBlock{First: 1000, End: 2000}},
-		{result: []command.TopicResult{{ID: id("a"), Name: "a", Err: refused}, {ID: id("b"), Name: "b"}}},
+		{result: []command.TopicResult{{ID: id("a"), Name: "a", Err: rejected}, {ID: id("b"), Name: "b"}}},
 		{result: command.EpochsBumped{Partitions: 5}},
 		{result: command.ReservationsLapsed{Uploads: 6}},
 		{result: command.PartitionsChanged{Changed: 7, Outdated: []int{3, 300}}},

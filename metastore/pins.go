@@ -34,7 +34,7 @@ func (t *transition) pinSnapshot(cmd command.PinSnapshot) error {
 }
 
 func (t *transition) checkPin(pin command.Pin, now int64) error {
-	topic, found := t.image.HeadingByID(pin.TopicID)
+	topic, found := t.image.TopicInfoByID(pin.TopicID)
 	switch {
 	case !found:
 		return fmt.Errorf("topic %s: %w", pin.TopicID, kafka.UnknownTopicID)

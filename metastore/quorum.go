@@ -71,7 +71,7 @@ func (s *Store) ownQuorum() (image.Quorum, error) {
 	return own, nil
 }
 
-// MayBeLed tells whether so many voters answer that one of them leads, or soon will.
+// MayBeLed reports whether so many voters answer that one of them leads, or soon will.
 func (s *Store) MayBeLed(ctx context.Context) bool {
 	if s.options.Cluster == nil {
 		return true
@@ -131,7 +131,7 @@ func (s *Store) AddVoter(ctx context.Context, id kafka.BrokerID, address string,
 		"%w", id, address, patience, kafka.RequestTimedOut)
 }
 
-// awaitVote tells whether a node gets its vote within a time.
+// awaitVote reports whether a node gets its vote within a time.
 func (s *Store) awaitVote(ctx context.Context, id kafka.BrokerID, patience time.Duration) bool {
 	for end := time.Now().Add(patience); time.Now().Before(end) && ctx.Err() == nil; {
 		for _, server := range servers(s.raft.Load().GetConfiguration().Configuration()) {

@@ -92,17 +92,17 @@ func TestOperatorsChangeWhoVotes(t *testing.T) {
 		leader := c.ready()
 		c.voting(1, 2, 3)
 		follower := c.nodes[leader.id%3+1].store
-		refused := func(what string, err error, code kafka.Errno) {
+		rejected := func(what string, err error, code kafka.Errno) {
 			t.Helper()
 			if !errors.Is(err, code) {
 				t.Errorf("%s: %v, not %v", what, err, code)
 			}
 		}
-		refused("a voter twice", follower.AddVoter(t.Context(), 3, "elsewhere:9093", 0), kafka.DuplicateVoter)
-		refused("an address without a port", follower.AddVoter(t.Context(), 4, "n4", 0), kafka.InvalidRequest)
-		refused("a stranger", follower.RemoveVoter(t.Context(), 4, kafka.UUID{}), kafka.VoterNotFound)
-		refused("no directory", follower.RemoveVoter(t.Context(), 3, kafka.UUID{}), kafka.InvalidRequest)
-		refused("another directory", follower.RemoveVoter(t.Context(), 3, id("strange")), kafka.VoterNotFound)
+		rejected("a voter twice", follower.AddVoter(t.Context(), 3, "elsewhere:9093", 0), kafka.DuplicateVoter)
+		rejected("an address without a port", follower.AddVoter(t.Context(), 4, "n4", 0), kafka.InvalidRequest)
+		rejected("a stranger", follower.RemoveVoter(t.Context(), 4, kafka.UUID{}), kafka.VoterNotFound)
+		rejected("no directory", follower.RemoveVoter(t.Context(), 3, kafka.UUID{}), kafka.InvalidRequest)
+		rejected("another directory", follower.RemoveVoter(t.Context(), 3, id("strange")), kafka.VoterNotFound)
 
 		if err := follower.AddVoter(t.Context(), 4, "n4:9093", 0); err != nil {
 			t.Fatal(err)

@@ -34,8 +34,8 @@ func (s *Store) WaitReady(ctx context.Context) error {
 	}
 }
 
-// isReady tells whether this node leads and may be relied upon: a new cluster takes nothing on before other nodes vote,
-// so that no disk is the only one to have it.
+// isReady reports whether this node leads and may be relied upon: a new cluster takes nothing on before other nodes
+// vote, so that no disk is the only one to have it.
 func (s *Store) isReady() bool { return s.leads.Load() && !s.founding.Load() }
 
 // ConfirmLeader asks the other voters whether this node leads. If it returns nil, nobody else had led up to the call:

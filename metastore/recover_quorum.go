@@ -176,7 +176,7 @@ func (r *Recovery) End() Position { return r.end }
 // Image is the metadata as the log has it, with what was changed since.
 func (r *Recovery) Image() *image.Image { return r.image }
 
-// Unfinished tells whether an earlier recovery was cut short: the node cannot start before there is a whole one.
+// Unfinished reports whether an earlier recovery was cut short: the node cannot start before there is a whole one.
 func (r *Recovery) Unfinished() bool { return r.unfinished }
 
 // change makes one change of the state, which no log has: the others get a snapshot.

@@ -109,7 +109,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 	endEpoch kafka.LeaderEpoch,
 ) error {
 	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
-		topic, _ := t.image.HeadingByID(tp.ID)
+		topic, _ := t.image.TopicInfoByID(tp.ID)
 		if err := checkRestored(&found, max(1, len(topic.Origins))); err != nil {
 			return err
 		}

@@ -35,7 +35,7 @@ func (t *transition) checkRegistry(cmd command.Command) error {
 }
 
 func (t *transition) checkNotRegistry(id kafka.TopicID, action string) error {
-	topic, found := t.image.HeadingByID(id)
+	topic, found := t.image.TopicInfoByID(id)
 	if found && settings.IsRegistryManaged(topic.Configs) && t.image.FeatureLevel(command.Feature) >= command.Level5 {
 		return settings.RegistryError(action, kafka.PolicyViolation)
 	}

@@ -44,7 +44,7 @@ func (s *Store) report(running *raft.Raft) {
 	}
 }
 
-// once reports once and tells whether this node is all that it ought to be.
+// once reports once and reports whether this node is all that it ought to be.
 func (r *reporter) once(running *raft.Raft) (settled bool) {
 	s := r.store
 	ctx, cancel := context.WithTimeout(s.running, askTimeout)
@@ -74,7 +74,7 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	}
 	server, follows := s.server(running)
 	if !follows {
-		s.waitsFor(said.refusal)
+		s.waitsFor(said.rejection)
 		return false
 	}
 	s.waitsFor(r.unheard(running))
@@ -142,8 +142,8 @@ func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, cause s
 // checkCluster stops a node that has joined a cluster of which it has nothing yet, and which has been replaced by
 // another meanwhile: after a restart it joins that.
 func (r *reporter) checkCluster(err error) {
-	var refusal *peer.Refusal
-	if errors.As(err, &refusal) && refusal.Reason == peer.AnotherCluster && r.store.isEmpty() {
+	var rejection *peer.Refusal
+	if errors.As(err, &rejection) && rejection.Reason == peer.AnotherCluster && r.store.isEmpty() {
 		r.store.fail(errors.New("the cluster that this node joined disappeared before the node received its metadata: " +
 			"restart the node to look for another"))
 	}

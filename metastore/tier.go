@@ -16,7 +16,7 @@ import (
 // leads finds a partition and checks that the proposer leads it in its current epoch: what a former leader wants, or
 // one that this node has not heard of yet, is refused whatever it is.
 func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (*image.Partition, error) {
-	switch topic, found := t.image.HeadingByID(tp.ID); {
+	switch topic, found := t.image.TopicInfoByID(tp.ID); {
 	case !found:
 		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
 	case topic.Attached():
@@ -216,7 +216,7 @@ func (t *transition) consume(tp kafka.TopicIDPartition, uploads ...kafka.UUID) e
 
 // checkOrigin refuses an object that claims to be another cluster's: its key would lead nowhere.
 func (t *transition) checkOrigin(tp kafka.TopicIDPartition, origin int) error {
-	topic, _ := t.image.HeadingByID(tp.ID)
+	topic, _ := t.image.TopicInfoByID(tp.ID)
 	if want := topic.Origin(); origin != want {
 		return fmt.Errorf("an object of %s has origin %d, expected %d: %w", tp, origin, want, kafka.InvalidRequest)
 	}

@@ -55,13 +55,13 @@ func (t *transition) checkNewTopic(name string, id kafka.TopicID) error {
 	return nil
 }
 
-// isDeleted tells whether the id belongs to a deleted topic that still has objects: its keys must not be used again.
+// isDeleted reports whether the id belongs to a deleted topic that still has objects: its keys must not be used again.
 func (t *transition) isDeleted(id kafka.TopicID) bool {
 	_, undoable := t.image.Deleted(id)
 	return undoable || t.get(topicKey(keyDeletedTopic, id)) != nil
 }
 
-// isKept tells whether the id belongs to a deleted topic whose objects are not garbage.
+// isKept reports whether the id belongs to a deleted topic whose objects are not garbage.
 func (t *transition) isKept(id kafka.TopicID) bool {
 	value := t.get(topicKey(keyDeletedTopic, id))
 	if value == nil {

@@ -21,7 +21,7 @@ type transition struct {
 }
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
-func (t *transition) apply(cmd command.Command) (result any, refusal error) {
+func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	err := cmp.Or(t.checkAttached(cmd), t.checkLinked(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd))
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (t *transition) apply(cmd command.Command) (result any, refusal error) {
 }
 
 // applyAccess runs a command about ACLs, credentials or quotas.
-func (t *transition) applyAccess(cmd command.Command) (refusal error) {
+func (t *transition) applyAccess(cmd command.Command) (rejection error) {
 	switch cmd := cmd.(type) {
 	case command.AlterACLs:
 		return t.alterACLs(cmd)
@@ -82,7 +82,7 @@ func (t *transition) applyAccess(cmd command.Command) (refusal error) {
 }
 
 // applyTier runs a command about what is in the bucket.
-func (t *transition) applyTier(cmd command.Command) (result any, refusal error) {
+func (t *transition) applyTier(cmd command.Command) (result any, rejection error) {
 	switch cmd := cmd.(type) {
 	case command.OpenTier:
 		return t.openTier(cmd)

@@ -15,7 +15,7 @@ import (
 
 // A log directory may fail while the node probes the bucket: the logs are open then, and the parts that must know of it
 // are not there yet. The first write finds it, and the cluster learns it.
-func TestF65ADirectoryThatFailsDuringTheStartIsSeen(t *testing.T) {
+func TestADirectoryThatFailsDuringTheStartIsSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, databases := vfs.NewMem(), pebblevfs.NewMem()
 		n := startMemoryNode(t, disk, databases, twoDirectories)

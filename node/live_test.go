@@ -114,7 +114,7 @@ func sources(t *testing.T, client *kgo.Client, name string) (value string, from 
 	return *one.Value, from
 }
 
-// admitted tells whether the node lets another connection in.
+// admitted reports whether the node lets another connection in.
 func admitted(t *testing.T, address string) bool {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -176,17 +176,17 @@ func awaitNoConnections(t *testing.T, node *Node) {
 	}
 }
 
-// TestF2NoSettingLocksOutWhoWouldChangeItBack: the least that may be set at run time lets a client in that undoes it,
+// TestNoSettingLocksOutWhoWouldChangeItBack: the least that may be set at run time lets a client in that undoes it,
 // and what an earlier release has stored holds as far as that.
-func TestF2NoSettingLocksOutWhoWouldChangeItBack(t *testing.T) {
+func TestNoSettingLocksOutWhoWouldChangeItBack(t *testing.T) {
 	dir := t.TempDir()
 	node, client := startIn(t, dir)
 	value := func(text string) *string { return &text }
-	for _, refused := range []string{"max.connections.per.ip=0", "max.connections.per.ip=1", "max.connections=1",
+	for _, rejected := range []string{"max.connections.per.ip=0", "max.connections.per.ip=1", "max.connections=1",
 		"max.connection.creation.rate=0", "log.cleaner.threads=0", "remote.log.reader.threads=100"} {
-		name, text, _ := strings.Cut(refused, "=")
+		name, text, _ := strings.Cut(rejected, "=")
 		if code := alterBroker(t, client, "", false, name, &text); code != 42 {
-			t.Errorf("%s: error %d", refused, code)
+			t.Errorf("%s: error %d", rejected, code)
 		}
 	}
 	for _, setting := range []string{"max.connections.per.ip=2", "max.connections=2", "max.connection.creation.rate=1"} {

@@ -36,7 +36,7 @@ type membership struct {
 func newMembership(b *base.Base) *membership {
 	m := &membership{base: b}
 	if b.Config.Quorum.EarlyFailOver && b.Meta.Clustered() {
-		m.probing = &registration.Probing{Connections: b.Meta, Refuses: m.refuses}
+		m.probing = &registration.Probing{Connections: b.Meta, Refuses: m.rejects}
 	}
 	var recalled []string
 	if _, shared := b.Config.Settings.Lookup("firn.object.store"); shared && b.Config.Tier.Enabled {
@@ -52,14 +52,14 @@ func newMembership(b *base.Base) *membership {
 			internalReplicas(kafka.TransactionStateTopic, b.Config.TransactionTopic),
 		},
 		BalanceInterval: balanceInterval(&b.Config),
-		Minimum: func(img *image.Image, topic image.Heading) int32 {
+		Minimum: func(img *image.Image, topic image.TopicInfo) int32 {
 			if minimum, err := settings.ResolveMinInsyncReplicas(topic.Configs, b.Layers(img).Lookup); err == nil {
 				return minimum
 			}
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
 		Recalled: recalled, Probing: m.probing, Registerer: b.Registerer,
-		Unclean: func(img *image.Image, topic image.Heading) bool {
+		Unclean: func(img *image.Image, topic image.TopicInfo) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},
 	})
@@ -91,7 +91,7 @@ func balanceInterval(cfg *config.Config) time.Duration {
 }
 
 // topicConfig are the settings of a topic as the controller sees them: without its own if they cannot be resolved.
-func topicConfig(b *base.Base, img *image.Image, topic image.Heading) settings.TopicConfig {
+func topicConfig(b *base.Base, img *image.Image, topic image.TopicInfo) settings.TopicConfig {
 	lookup := b.Layers(img).Lookup
 	cfg, err := settings.ResolveTopic(topic.Configs, lookup)
 	if err != nil {
@@ -158,11 +158,11 @@ func (m *membership) run(parts *lifecycle.Parts) {
 }
 
 // changeISR asks the controller for other in-sync replicas of partitions that this broker leads.
-func (m *membership) changeISR(ctx context.Context, wishes []command.ISRWish) ([]error, error) {
-	return m.link.ChangeISR(ctx, m.base.Config.NodeID, m.member.Epoch(), wishes)
+func (m *membership) changeISR(ctx context.Context, isrChanges []command.ISRChange) ([]error, error) {
+	return m.link.ChangeISR(ctx, m.base.Config.NodeID, m.member.Epoch(), isrChanges)
 }
 
-// inTouch tells whether this node is the controller, or has heard from it within the time after which it is fenced.
+// inTouch reports whether this node is the controller, or has heard from it within the time after which it is fenced.
 func (m *membership) inTouch() bool {
 	b := m.base
 	return b.Meta.Image().Controller == b.Config.NodeID ||

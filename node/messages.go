@@ -25,7 +25,8 @@ func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Rout
 	return append(messages.Routes(options), schemas.Routes()...)
 }
 
-// httpSkipsLogins tells whether other machines reach the HTTP listener without a login, while another listener has one.
+// httpSkipsLogins reports whether other machines reach the HTTP listener without a login, while another listener has
+// one.
 func httpSkipsLogins(b *base.Base) bool {
 	access := httpAccess(b)
 	hasLogin := func(l config.Listener) bool {

@@ -95,8 +95,8 @@ func (n *memoryNode) gauge(name string) float64 {
 	return 0
 }
 
-// TestF15MetricsThatDashboardsAskFor: under kafka_exporter's names and labels, and as few as the bound allows.
-func TestF15MetricsThatDashboardsAskFor(t *testing.T) {
+// TestMetricsThatDashboardsAskFor: under kafka_exporter's names and labels, and as few as the bound allows.
+func TestMetricsThatDashboardsAskFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startMemoryNode(t, newRoomyFS(), pebblevfs.NewMem())
 		n.createTopic("t", 3)

@@ -209,7 +209,7 @@ func (n *Node) openChannels(options base.Options, deps Dependencies) (*channel.C
 	return channels, err
 }
 
-// isBroker tells whether a node serves clients and keeps records. One that does not is a controller only: it runs the
+// isBroker reports whether a node serves clients and keeps records. One that does not is a controller only: it runs the
 // same parts, which find no partitions, and is not registered as a broker.
 func isBroker(cfg *config.Config) bool { return len(cfg.Listeners) > 0 }
 

@@ -18,9 +18,9 @@ const (
 	probeLinger = 50 * time.Millisecond
 )
 
-// refuses reports whether no process serves a broker's inter-broker listener. It sends nothing, so a dedicated
+// rejects reports whether no process serves a broker's inter-broker listener. It sends nothing, so a dedicated
 // controller needs no credentials. Such a controller may not know the listener's name, and then probes the first.
-func (m *membership) refuses(ctx context.Context, broker *image.Broker) bool {
+func (m *membership) rejects(ctx context.Context, broker *image.Broker) bool {
 	at := max(0, slices.IndexFunc(broker.Listeners, func(endpoint image.Endpoint) bool {
 		return endpoint.Name == m.base.Config.Quorum.BrokerListener
 	}))

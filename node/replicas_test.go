@@ -23,9 +23,9 @@ func TestTopicsRememberTheReplicasThatTheyOughtToHave(t *testing.T) {
 		client := clusterClient(t, memory)
 		defer client.Close()
 		admin := kadm.NewClient(client)
-		refused, err := admin.CreateTopic(ctx, 1, 4, nil, "explicit")
-		if !errors.Is(err, kerr.InvalidReplicationFactor) || !strings.Contains(refused.ErrMessage, "with 3 brokers") {
-			t.Errorf("4 replicas: %v: %s", err, refused.ErrMessage)
+		rejected, err := admin.CreateTopic(ctx, 1, 4, nil, "explicit")
+		if !errors.Is(err, kerr.InvalidReplicationFactor) || !strings.Contains(rejected.ErrMessage, "with 3 brokers") {
+			t.Errorf("4 replicas: %v: %s", err, rejected.ErrMessage)
 		}
 		if made, err := admin.CreateTopic(ctx, 1, -1, nil, "default"); err != nil || made.ReplicationFactor != 3 {
 			t.Errorf("default.replication.factor=4: %+v, %v", made, err)

@@ -110,21 +110,21 @@ func (c *crowded) commitSegment(n int) {
 	}
 }
 
-// wish has the leader of a partition ask for other replicas in sync.
-func (c *crowded) wish(n int, isr []kafka.BrokerID) {
+// isrChange has the leader of a partition ask for other replicas in sync.
+func (c *crowded) isrChange(n int, isr []kafka.BrokerID) {
 	p := c.partition(n)
-	wish := command.ISRWish{Partition: c.shape.Partition(n), LeaderEpoch: p.Epoch, PartitionEpoch: p.PartitionEpoch}
+	isrChange := command.ISRChange{Partition: c.shape.Partition(n), LeaderEpoch: p.Epoch, PartitionEpoch: p.PartitionEpoch}
 	for _, id := range isr {
-		wish.ISR = append(wish.ISR, command.ISRMember{ID: id, Epoch: c.broker(id).Epoch})
+		isrChange.ISR = append(isrChange.ISR, command.ISRMember{ID: id, Epoch: c.broker(id).Epoch})
 	}
-	refusals, err := c.partitions.membership.registrar.ChangeISR(
-		c.tb.Context(), p.Leader, c.broker(p.Leader).Epoch, []command.ISRWish{wish})
+	rejections, err := c.partitions.membership.registrar.ChangeISR(
+		c.tb.Context(), p.Leader, c.broker(p.Leader).Epoch, []command.ISRChange{isrChange})
 	c.must(err)
-	c.must(refusals[0])
+	c.must(rejections[0])
 	c.must(c.base.Meta.AwaitWatchers(c.tb.Context()))
 }
 
-func (c *crowded) shrinkISR(n int) { c.wish(n, c.partition(n).ISR[:2]) }
+func (c *crowded) shrinkISR(n int) { c.isrChange(n, c.partition(n).ISR[:2]) }
 
 func (c *crowded) createTopic(n int) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
@@ -142,7 +142,7 @@ func (c *crowded) createTopic(n int) {
 // move puts another broker in the place of a partition's last replica, from the request to the end.
 func (c *crowded) move(n int) {
 	tp, before, added := c.shape.Partition(n), c.partition(n), crowd.Broker(n+crowd.Brokers/2)
-	topic, _ := c.base.Meta.Image().HeadingByID(tp.ID)
+	topic, _ := c.base.Meta.Image().TopicInfoByID(tp.ID)
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	request.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: topic.Name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{
@@ -152,7 +152,7 @@ func (c *crowded) move(n int) {
 	if code := c.ask(request).(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
 		c.tb.Fatal(kafka.Errno(code))
 	}
-	c.wish(n, append(slices.Clone(before.ISR), added))
+	c.isrChange(n, append(slices.Clone(before.ISR), added))
 	c.beat(n)
 	if after := c.partition(n); len(after.Replicas) != len(before.Replicas) || !slices.Contains(after.Replicas, added) {
 		c.tb.Fatalf("the move to %d has not ended: %+v", added, after)

@@ -16,7 +16,7 @@ import (
 )
 
 // A node whose metadata cannot be written out says so to whoever asks whether it is ready, as long as that lasts.
-func TestF33ANodeWhoseDatabaseCannotFlushIsNotReady(t *testing.T) {
+func TestANodeWhoseDatabaseCannotFlushIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failing atomic.Bool
 		databases := errorfs.Wrap(pebblevfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

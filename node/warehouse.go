@@ -21,10 +21,10 @@ func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
 	return warehouse.Routes(b.Meta.Image, location, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
 		switch export := b.Config.Export; {
 		case httpSkipsLogins(b): // a table's metadata has the names of its records' fields
-			return nil, nil, call.Refuse(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+
+			return nil, nil, call.Reject(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+
 				"connections without authentication: set firn.http.security.listener on the node")
 		case export.Catalog != "":
-			return nil, nil, call.Refuse(http.StatusBadRequest, "the cluster's tables are in the catalog that "+
+			return nil, nil, call.Reject(http.StatusBadRequest, "the cluster's tables are in the catalog that "+
 				"firn.export.catalog names: connect to that one")
 		case export.Warehouse == "":
 			return objectstore.NewPrefixed(h.bucket, config.WarehousePrefix), func() error { return nil }, nil

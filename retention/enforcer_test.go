@@ -108,7 +108,7 @@ func TestWhatIsExpiredGoesWhereNoSegmentCanBegin(t *testing.T) {
 	}
 }
 
-func TestF8WithoutRoomAQuietTopicLosesItsActiveSegmentToo(t *testing.T) {
+func TestWithoutRoomAQuietTopicLosesItsActiveSegmentToo(t *testing.T) {
 	log := &fakeLog{state: PartitionState{
 		HighWatermark: 100, Limits: limited(func(l *Limits) { l.Bytes = 0 }),
 		Local: []Segment{

@@ -63,7 +63,7 @@ func (s Segment) timestamp() int64 {
 	return s.MaxTimestamp
 }
 
-// Expired tells whether all records of the segment are older than maxAge ms. A segment without any time is not.
+// Expired reports whether all records of the segment are older than maxAge ms. A segment without any time is not.
 func (s Segment) Expired(maxAge, now int64) bool {
 	at := s.timestamp()
 	return maxAge != Unlimited && at >= 0 && now-at > maxAge
@@ -156,7 +156,7 @@ type cursor struct {
 	lost   []Loss
 }
 
-// take tells whether a segment goes as a whole, and lets go of it, or of the first of its parts.
+// take reports whether a segment goes as a whole, and lets go of it, or of the first of its parts.
 func (c *cursor) take(segment Segment) (goes bool, err error) {
 	reason, goes := c.state.reason(segment, c.excess, c.now)
 	if goes && !segment.Active && segment.EndOffset <= c.state.HighWatermark {
@@ -182,7 +182,7 @@ func (c *cursor) take(segment Segment) (goes bool, err error) {
 	return true, nil
 }
 
-// reason tells whether a segment goes, the oldest that is left, and why.
+// reason reports whether a segment goes, the oldest that is left, and why.
 func (v PartitionState) reason(segment Segment, excess, now int64) (Reason, bool) {
 	switch {
 	case segment.EndOffset <= v.LogStart:
@@ -221,7 +221,7 @@ func LocalStart(v PartitionState, now int64) int64 {
 	return start
 }
 
-// RollDue tells whether the active segment should be sealed because all it holds may go: a topic that is no longer
+// RollDue reports whether the active segment should be sealed because all it holds may go: a topic that is no longer
 // written would otherwise keep its last records for ever. By size that is so if nothing at all may stay, as in Kafka.
 func RollDue(v PartitionState, now int64) bool {
 	if v.KeepsAll || len(v.Local) == 0 {

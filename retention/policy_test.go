@@ -350,7 +350,7 @@ func TestLossesHaveTheirReasons(t *testing.T) {
 	}
 }
 
-func TestF8TheActiveSegmentIsSealedOnceAllOfItMayGo(t *testing.T) {
+func TestTheActiveSegmentIsSealedOnceAllOfItMayGo(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*PartitionState)

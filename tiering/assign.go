@@ -62,7 +62,7 @@ func (m *Manager) assignChanged(img *image.Image, changed []kafka.TopicIDPartiti
 			m.unassign(id)
 			continue
 		}
-		topic, _ := img.HeadingByID(id.ID)
+		topic, _ := img.TopicInfoByID(id.ID)
 		if resolved != topic.ID {
 			settings, resolved = m.settings(img, topic), topic.ID
 		}
@@ -83,16 +83,16 @@ func (m *Manager) leads(partition *image.Partition) bool {
 func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 	var settings *upload.Settings
 	if slices.ContainsFunc(topic.Partitions, m.leads) { // those of all others are not worth the time that it takes
-		settings = m.settings(img, topic.Heading())
+		settings = m.settings(img, topic.TopicInfo())
 	}
 	for i, partition := range topic.Partitions {
-		m.assignPartition(topic.Heading(), int32(i), partition, settings)
+		m.assignPartition(topic.TopicInfo(), int32(i), partition, settings)
 	}
 }
 
 // settings resolves what a topic says about the tier; nil if it is not known. Settings that do not fit any more, which
 // a stricter table could make of them, leave everything where it is: nothing is lost by that.
-func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settings {
+func (m *Manager) settings(img *image.Image, topic image.TopicInfo) *upload.Settings {
 	if topic.Attached() {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (m *Manager) settings(img *image.Image, topic image.Heading) *upload.Settin
 }
 
 func (m *Manager) assignPartition(
-	topic image.Heading, index int32, partition *image.Partition, settings *upload.Settings,
+	topic image.TopicInfo, index int32, partition *image.Partition, settings *upload.Settings,
 ) {
 	id := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
 	if settings == nil || !m.leads(partition) || settings.Off && partition.Tier == nil { // it has never been tiered

@@ -245,12 +245,12 @@ func TestAPinIsSafeWheneverGarbageIsCollected(t *testing.T) {
 							b.sleep(20 * time.Minute) // past the grace time
 						}
 					}
-					borders := b.tierState()
+					bounds := b.tierState()
 					at(0)
 					id := kafka.UUID{1}
 					_, err := b.meta.Propose(t.Context(), command.PinSnapshot{Pin: command.Pin{
 						ID: id, TopicID: testTopic, DeadlineMs: b.meta.ElapsedMs() + (24 * time.Hour).Milliseconds(),
-						Ranges: []command.PartitionRange{{From: borders.Start, To: borders.End}},
+						Ranges: []command.PartitionRange{{From: bounds.Start, To: bounds.End}},
 					}, ElapsedMs: b.meta.ElapsedMs()})
 					if name == "deletion" && step == 0 {
 						if err == nil {
@@ -267,17 +267,17 @@ func TestAPinIsSafeWheneverGarbageIsCollected(t *testing.T) {
 						return
 					}
 					at(1)
-					snapshot := b.pinned(borders.Start, borders.End)
+					snapshot := b.pinned(bounds.Start, bounds.End)
 					at(2)
 					start := snapshot.Partitions[0].Start
 					options := bulk.Options{Bucket: b.bucket, Snapshot: snapshot}
-					got, next, err := bulkRead(t.Context(), options, start, borders.End)
-					if err != nil || next != borders.End || len(got) != int(borders.End-start) {
-						t.Fatalf("%d records of [%d, %d), up to %d: %v", len(got), start, borders.End, next, err)
+					got, next, err := bulkRead(t.Context(), options, start, bounds.End)
+					if err != nil || next != bounds.End || len(got) != int(bounds.End-start) {
+						t.Fatalf("%d records of [%d, %d), up to %d: %v", len(got), start, bounds.End, next, err)
 					}
 					b.propose(command.Unpin{ID: id})
 					b.sleep(20 * time.Minute) // past the grace time
-					_, _, err = bulkRead(t.Context(), options, start, borders.End)
+					_, _, err = bulkRead(t.Context(), options, start, bounds.End)
 					var gone *bulk.GoneError
 					if step == 2 && !errors.As(err, &gone) {
 						t.Errorf("without the pin: %v", err)

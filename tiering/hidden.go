@@ -18,7 +18,7 @@ import (
 type led struct {
 	id    kafka.TopicIDPartition
 	img   *image.Image
-	topic image.Heading
+	topic image.TopicInfo
 	epoch kafka.LeaderEpoch
 	tier  image.TierState // zero if tiering has not begun
 	log   *storage.Log
@@ -34,7 +34,7 @@ func (m *Manager) led(tp kafka.TopicIDPartition) (*led, error) {
 		return nil, fmt.Errorf("partition %s: %w", tp, kafka.NotLeaderOrFollower)
 	}
 	p := &led{id: tp, img: img, epoch: partition.Epoch}
-	p.topic, _ = img.HeadingByID(tp.ID)
+	p.topic, _ = img.TopicInfoByID(tp.ID)
 	if partition.Tier != nil {
 		p.tier = *partition.Tier
 	}

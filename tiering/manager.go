@@ -234,7 +234,7 @@ func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, p
 
 // localLog finds the local log of a partition that is known by its id.
 func (m *Manager) localLog(tp kafka.TopicIDPartition) (*storage.Log, error) {
-	topic, found := m.options.Metadata.Image().HeadingByID(tp.ID)
+	topic, found := m.options.Metadata.Image().TopicInfoByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("local log of %s: %w", tp, kafka.UnknownTopicID)
 	}

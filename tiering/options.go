@@ -67,7 +67,7 @@ type Options struct {
 	Packer       *pack.Packer  // nil uploads objects plain and without a storage class
 	// Layers are the broker's settings below those of a topic.
 	Layers func(*image.Image) settings.BrokerLayers
-	// Shared tells whether the other nodes of the cluster see the same bucket. Nothing is copied into one that they do
+	// Shared reports whether the other nodes of the cluster see the same bucket. Nothing is copied into one that they do
 	// not see. Nil: the node is alone.
 	Shared func(*image.Image) bool
 	Config Config

@@ -54,7 +54,7 @@ func (a *API) attach(r *http.Request, c *call.Caller) (view.Attachment, error) {
 		c.Audit("attachment with an unlisted endpoint requested", "endpoint", endpoint)
 	}
 	if err := a.Endpoints.Check(request.URL); err != nil {
-		return view.Attachment{}, call.Refuse(http.StatusBadRequest, "%s", err)
+		return view.Attachment{}, call.Reject(http.StatusBadRequest, "%s", err)
 	}
 	status, err := a.Client.Attach(r.Context(), attach.Request{
 		URL: request.URL, Cluster: request.Cluster, Topics: request.Pattern, Prefix: request.Prefix,
@@ -77,7 +77,7 @@ func (a *API) detach(r *http.Request, c *call.Caller) (view.Done, error) {
 }
 
 func rejection(err error) error {
-	return call.Refuse(call.StatusOf(err), "%s", withoutCode(err.Error()))
+	return call.Reject(call.StatusOf(err), "%s", withoutCode(err.Error()))
 }
 
 // withoutCode removes Kafka's description of an error code, which would blame a client library or a disk.

@@ -58,10 +58,10 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(document); err != nil {
-			return Refuse(http.StatusBadRequest, malformed, err)
+			return Reject(http.StatusBadRequest, malformed, err)
 		}
 		if decoder.More() {
-			return Refuse(http.StatusBadRequest, "the request has data after its JSON document: send only one document")
+			return Reject(http.StatusBadRequest, "the request has data after its JSON document: send only one document")
 		}
 		return nil
 	})
@@ -70,15 +70,15 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 // ReadWith reads a JSON body within limits, and decodes it under a reservation from the node's budget.
 func ReadWith(r *http.Request, maxBytes int64, maxElements int, decode func(text []byte) error) error {
 	text, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBytes))
-	if IsRefusal(err) {
+	if IsRejection(err) {
 		return err
 	}
 	if err != nil {
-		return Refuse(http.StatusBadRequest, malformed, err)
+		return Reject(http.StatusBadRequest, malformed, err)
 	}
 	elements, tooDeep := countElements(text)
 	if elements > maxElements || tooDeep {
-		return Refuse(http.StatusBadRequest, "the request has more than %d elements or %d levels: split it into several",
+		return Reject(http.StatusBadRequest, "the request has more than %d elements or %d levels: split it into several",
 			maxElements, maxDepth)
 	}
 	if err := charge(r.Context(), elements*elementCost); err != nil {

@@ -44,7 +44,7 @@ func (b *guardedBody) Read(p []byte) (int, error) {
 	authorized := b.caller.rules.Authorizer == nil || b.caller.authorized.Load()
 	switch public := b.route.Permission == Public; {
 	case public && b.read > MaxPublicBodyBytes, !public && b.read > smallBodyBytes && !authorized:
-		return 0, Refuse(http.StatusForbidden, "a request of this size needs a permission")
+		return 0, Reject(http.StatusForbidden, "a request of this size needs a permission")
 	case b.route.StreamsBody:
 		return n, err
 	}
@@ -93,5 +93,5 @@ func KeepResponse(r *http.Request, bytes int) error {
 
 // Busy is the error for a request that gets no memory.
 func Busy() error {
-	return Refuse(http.StatusServiceUnavailable, "too many large requests are in progress: retry later")
+	return Reject(http.StatusServiceUnavailable, "too many large requests are in progress: retry later")
 }

@@ -42,7 +42,7 @@ type Caller struct {
 	authorized atomic.Bool
 }
 
-// NewCaller makes the caller of a route. holds tells whether its login still does; nil: for the whole call.
+// NewCaller makes the caller of a route. holds reports whether its login still does; nil: for the whole call.
 func NewCaller(who audit.Who, rules Rules, route string, holds func() bool) *Caller {
 	return &Caller{Who: who, rules: rules, route: route, holds: holds}
 }
@@ -50,20 +50,20 @@ func NewCaller(who audit.Who, rules Rules, route string, holds func() bool) *Cal
 // Valid refuses a caller whose login has ended. A call that takes long asks now and then.
 func (c *Caller) Valid() error {
 	if c.holds != nil && !c.holds() {
-		return Refuse(http.StatusUnauthorized, "the credentials have expired or were revoked: log in again")
+		return Reject(http.StatusUnauthorized, "the credentials have expired or were revoked: log in again")
 	}
 	return nil
 }
 
-// May tells whether the caller has a right, without a line in the audit log.
+// May reports whether the caller has a right, without a line in the audit log.
 func (c *Caller) May(operation access.Operation, resource access.Resource) bool {
 	return c.rules.Authorizer.Decide(c.Who, operation, resource).Allowed
 }
 
-// SeesTopic tells whether lists show a topic to the caller.
+// SeesTopic reports whether lists show a topic to the caller.
 func (c *Caller) SeesTopic(name string) bool { return c.May(access.Describe, acl.Topic(name)) }
 
-// SeesGroup tells whether lists show a group to the caller.
+// SeesGroup reports whether lists show a group to the caller.
 func (c *Caller) SeesGroup(name string) bool { return c.May(access.Describe, acl.Group(name)) }
 
 // Need refuses, with a line in the audit log, unless the caller has a right.
@@ -72,7 +72,7 @@ func (c *Caller) Need(operation access.Operation, resource access.Resource) erro
 		c.authorized.Store(true)
 		return nil
 	}
-	return Refuse(http.StatusForbidden, "%s", c.lacks(operation, resource))
+	return Reject(http.StatusForbidden, "%s", c.lacks(operation, resource))
 }
 
 func (c *Caller) lacks(operation access.Operation, resource access.Resource) string {

@@ -8,22 +8,22 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// refusal is an error that has a status of its own.
-type refusal struct {
+// rejection is an error that has a status of its own.
+type rejection struct {
 	status int
 	err    error
 }
 
-func (r *refusal) Error() string { return r.err.Error() }
-func (r *refusal) Unwrap() error { return r.err }
+func (r *rejection) Error() string { return r.err.Error() }
+func (r *rejection) Unwrap() error { return r.err }
 
-// Refuse makes an error that is answered with a status.
-func Refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Errorf(format, args...)}
+// Reject makes an error that is answered with a status.
+func Reject(status int, format string, args ...any) error {
+	return &rejection{status, fmt.Errorf(format, args...)}
 }
 
-// IsRefusal reports whether an error has a status of its own.
-func IsRefusal(err error) bool { return errors.As(err, new(*refusal)) }
+// IsRejection reports whether an error has a status of its own.
+func IsRejection(err error) bool { return errors.As(err, new(*rejection)) }
 
 // KafkaError is the error in an answer of Kafka's, or nil.
 func KafkaError(code int16, message *string) error {
@@ -38,8 +38,8 @@ func KafkaError(code int16, message *string) error {
 
 // StatusOf is the status that answers an error. What is not the caller's fault may pass, and is 503.
 func StatusOf(err error) int {
-	if refused, ok := errors.AsType[*refusal](err); ok {
-		return refused.status
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		return rejected.status
 	}
 	switch kafka.CodeOf(err) {
 	case kafka.TopicAuthorizationFailed, kafka.GroupAuthorizationFailed, kafka.ClusterAuthorizationFailed,

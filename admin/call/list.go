@@ -49,7 +49,7 @@ func List[T any](r *http.Request, rows []T, orders Orders[T], usual string) ([]T
 	query := r.URL.Query()
 	order, known := orders[cmp.Or(query.Get("sort"), usual)]
 	if !known {
-		return nil, view.Page{}, Refuse(http.StatusBadRequest, "unknown sort=%q: use one of %s", query.Get("sort"),
+		return nil, view.Page{}, Reject(http.StatusBadRequest, "unknown sort=%q: use one of %s", query.Get("sort"),
 			strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
 	}
 	switch direction := query.Get("order"); direction {
@@ -57,7 +57,7 @@ func List[T any](r *http.Request, rows []T, orders Orders[T], usual string) ([]T
 		order.descending = direction == "desc"
 	case "":
 	default:
-		return nil, view.Page{}, Refuse(http.StatusBadRequest, "unknown order=%q: use asc or desc", direction)
+		return nil, view.Page{}, Reject(http.StatusBadRequest, "unknown order=%q: use asc or desc", direction)
 	}
 	places := make([]int, len(rows)) // rows may be large
 	for i := range places {
@@ -88,7 +88,7 @@ func Cut[T any](r *http.Request, parameter string, rows []T) ([]T, view.Page, er
 		return nil, view.Page{}, err
 	}
 	if size > maxPageSize {
-		return nil, view.Page{}, Refuse(http.StatusBadRequest, "a page has at most %d rows, not %d", maxPageSize, size)
+		return nil, view.Page{}, Reject(http.StatusBadRequest, "a page has at most %d rows, not %d", maxPageSize, size)
 	}
 	number = max(min(number, (len(rows)+size-1)/size), 1)
 	shown := append([]T{}, rows[(number-1)*size:min(number*size, len(rows))]...)
@@ -102,7 +102,7 @@ func count(r *http.Request, parameter string, usual int) (int, error) {
 	}
 	number, err := strconv.Atoi(text)
 	if err != nil || number < 1 {
-		return 0, Refuse(http.StatusBadRequest, "%s=%q is not a positive integer", parameter, text)
+		return 0, Reject(http.StatusBadRequest, "%s=%q is not a positive integer", parameter, text)
 	}
 	return number, nil
 }

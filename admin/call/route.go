@@ -76,7 +76,7 @@ func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Hand
 // Confirmed refuses a deletion unless the request repeats the name.
 func Confirmed(r *http.Request, name string) error {
 	if query := r.URL.Query(); !query.Has("confirm") || query.Get("confirm") != name {
-		return Refuse(http.StatusBadRequest, "this cannot be undone: confirm it by repeating the name %q in ?confirm=", name)
+		return Reject(http.StatusBadRequest, "this cannot be undone: confirm it by repeating the name %q in ?confirm=", name)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (c *Caller) Topic(img *image.Image, name string, needed access.Operation) (
 func FindTopic(img *image.Image, name string) (*image.Topic, error) {
 	topic, found := img.Topic(name)
 	if !found {
-		return nil, Refuse(http.StatusNotFound, "topic %q does not exist", name)
+		return nil, Reject(http.StatusNotFound, "topic %q does not exist", name)
 	}
 	return topic, nil
 }

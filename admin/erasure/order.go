@@ -77,7 +77,7 @@ func (a *API) Routes() []call.Route {
 func withFile(orders *limit.Gate, handler call.Handler) call.Handler {
 	return func(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
 		if !orders.TryEnter() {
-			return call.Refuse(http.StatusServiceUnavailable, "this node is busy with %d other files of keys: retry later",
+			return call.Reject(http.StatusServiceUnavailable, "this node is busy with %d other files of keys: retry later",
 				maxOrders)
 		}
 		defer orders.Leave()
@@ -105,21 +105,21 @@ func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.
 		query.Del("resume")
 	}
 	if query.Del("format"); err != nil || len(query) > 0 { // it may be meant to ask for a dry run
-		return request, "", call.Refuse(http.StatusBadRequest, "this route takes no parameter but format")
+		return request, "", call.Reject(http.StatusBadRequest, "this route takes no parameter but format")
 	}
 	var proof keylist.Proof
 	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
 		if request.List, proof, err = readBody(r.Body, format, decode, resume); err != nil {
-			return call.Refuse(http.StatusBadRequest, "%w", err)
+			return call.Reject(http.StatusBadRequest, "%w", err)
 		}
 		return nil
 	}
 	if request.Unreached, err = a.Tables.WithKeyDecoder(r.Context(), topic, hash); err != nil {
 		return request, "", err
 	}
-	now, _ := a.Metadata.Image().Heading(topic.Name)
+	now, _ := a.Metadata.Image().TopicInfo(topic.Name)
 	if now.ID != topic.ID || settings.ExportOf(now.Configs) != settings.ExportOf(topic.Configs) {
-		return request, "", call.Refuse(http.StatusConflict, "the topic or its table changed during the upload: retry")
+		return request, "", call.Reject(http.StatusConflict, "the topic or its table changed during the upload: retry")
 	}
 	request.Topic, request.Principal, request.Digest = topic.Name, c.Who.Principal, proof.Digest
 	return request, proof.Salt, nil
@@ -162,7 +162,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	defer cancel()
 	status, err := start(ctx, request)
 	if errors.Is(err, erase.ErrOtherFile) {
-		err = call.Refuse(http.StatusConflict, "%w", err)
+		err = call.Reject(http.StatusConflict, "%w", err)
 	}
 	if err != nil {
 		return view.Erasure{}, err

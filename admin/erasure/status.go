@@ -79,6 +79,6 @@ func (a *API) one(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	if found := a.describe(r.Context(), c.SeesTopic, wanted); len(found) > 0 {
 		return found[0], nil
 	}
-	return view.Erasure{}, call.Refuse(http.StatusNotFound, "no erasure has the id %.64q: `firn erase status` lists the "+
+	return view.Erasure{}, call.Reject(http.StatusNotFound, "no erasure has the id %.64q: `firn erase status` lists the "+
 		"recent ones, and the bucket has all receipts", id)
 }

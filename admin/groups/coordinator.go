@@ -59,7 +59,7 @@ func coordinatorOf(c *call.Caller, img *image.Image, group string, needed access
 }
 
 func noGroup(name string) error {
-	return call.Refuse(http.StatusNotFound, "group %q does not exist", name)
+	return call.Reject(http.StatusNotFound, "group %q does not exist", name)
 }
 
 func describe(ctx context.Context, c *call.Caller, img *image.Image, name string) (*described, error) {

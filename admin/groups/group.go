@@ -40,7 +40,7 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 		group.Offsets = append(group.Offsets,
 			survey.Place{Topic: tp.Topic, Partition: tp.Partition, Offset: g.committed.of(tp)})
 	}
-	rows := rowsOf(c, look.Image, []survey.Group{group}, look.Logs(r.Context(), survey.Borders, slices.Compact(topics)...))
+	rows := rowsOf(c, look.Image, []survey.Group{group}, look.Logs(r.Context(), survey.Bounds, slices.Compact(topics)...))
 	addAges(r.Context(), look, rows)
 	for i, p := range rows[0].partitions {
 		rows[0].partitions[i].Member = g.owners[kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
@@ -87,7 +87,7 @@ func (a *API) remove(r *http.Request, c *call.Caller) (done view.Done, err error
 func choiceOf(r *http.Request) (records.PartitionChoice, error) {
 	choice, err := records.ParsePartitionChoice(r.URL.Query()["topic"])
 	if err != nil {
-		return nil, call.Refuse(http.StatusBadRequest, "%w", err)
+		return nil, call.Reject(http.StatusBadRequest, "%w", err)
 	}
 	return choice, nil
 }
@@ -101,7 +101,7 @@ func (o offsets) chosen(choice records.PartitionChoice) []kafka.TopicPartition {
 func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	choice, err := choiceOf(r)
 	if err == nil && len(choice) == 0 {
-		err = call.Refuse(http.StatusBadRequest, "no topic given: pass ?topic=NAME or NAME:PARTITION,…")
+		err = call.Reject(http.StatusBadRequest, "no topic given: pass ?topic=NAME or NAME:PARTITION,…")
 	}
 	if err != nil {
 		return done, err
@@ -120,7 +120,7 @@ func (a *API) removeOffsets(r *http.Request, c *call.Caller) (done view.Done, er
 			return done, err
 		}
 		if len(topic.Partitions) < max(len(choice[name]), 1) {
-			return done, call.Refuse(http.StatusNotFound, "group %q has no matching committed offset in topic %q", g.name, name)
+			return done, call.Reject(http.StatusNotFound, "group %q has no matching committed offset in topic %q", g.name, name)
 		}
 		request.Topics = append(request.Topics, topic)
 	}

@@ -31,7 +31,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Groups, error) {
 			groups[i].Offsets, groups[i].Members = nil, -1
 		}
 	}
-	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, look.AllLogs(r.Context(), survey.Borders)), "name")
+	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, look.AllLogs(r.Context(), survey.Bounds)), "name")
 	return view.Groups{Page: page, Groups: rows, Silent: look.Silent()}, err
 }
 
@@ -44,7 +44,7 @@ func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicGroups, error)
 	groups := slices.DeleteFunc(look.Groups(r.Context(), topic.Name), func(group survey.Group) bool {
 		return !c.SeesGroup(group.Name)
 	})
-	logs := look.Logs(r.Context(), survey.Borders, topic.ID)
+	logs := look.Logs(r.Context(), survey.Bounds, topic.ID)
 	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, logs), "lag")
 	return view.TopicGroups{Page: page, Groups: rows, Silent: look.Silent()}, err
 }

@@ -33,25 +33,25 @@ type destination struct {
 func parseDestination(query url.Values, now time.Time) (d destination, err error) {
 	given := slices.DeleteFunc([]string{"to", "shift", "group"}, func(name string) bool { return query.Get(name) == "" })
 	if len(given) != 1 {
-		return d, call.Refuse(http.StatusBadRequest, "the reset needs exactly one target: pass ?to=, ?shift= or ?group=")
+		return d, call.Reject(http.StatusBadRequest, "the reset needs exactly one target: pass ?to=, ?shift= or ?group=")
 	}
 	switch text := query.Get(given[0]); given[0] {
 	case "group":
 		d.other = text
 	case "shift":
 		if d.shift, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return d, call.Refuse(http.StatusBadRequest, "shift=%q is not a number of offsets", text)
+			return d, call.Reject(http.StatusBadRequest, "shift=%q is not a number of offsets", text)
 		}
 	default:
 		to, err := records.ParseOffsetRange(text, now)
 		switch {
 		case err != nil:
-			return d, call.Refuse(http.StatusBadRequest, "%w", err)
+			return d, call.Reject(http.StatusBadRequest, "%w", err)
 		case to.Bounded:
-			return d, call.Refuse(http.StatusBadRequest, "to=%q is a range: pass the single position at which the group "+
+			return d, call.Reject(http.StatusBadRequest, "to=%q is a range: pass the single position at which the group "+
 				"should resume", text)
 		case to.From.Kind == records.AtTimestamp && to.From.Value < 0:
-			return d, call.Refuse(http.StatusBadRequest, "times before 1970 are not indexed: use `firn group seek`, which "+
+			return d, call.Reject(http.StatusBadRequest, "times before 1970 are not indexed: use `firn group seek`, which "+
 				"scans for them")
 		}
 		d.to = &to
@@ -81,9 +81,9 @@ func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err er
 		}
 	}
 	if len(targets) == 0 {
-		return plan, call.Refuse(http.StatusConflict, "group %q has no matching committed offsets: pass ?topic=", model.name)
+		return plan, call.Reject(http.StatusConflict, "group %q has no matching committed offsets: pass ?topic=", model.name)
 	}
-	borders, err := bordersOf(ctx, c, img, targets, where.to)
+	bounds, err := boundsOf(ctx, c, img, targets, where.to)
 	if err != nil {
 		return plan, err
 	}
@@ -92,14 +92,14 @@ func (a *API) plan(r *http.Request, c *call.Caller) (plan view.ResetPlan, err er
 		to := where.to
 		if to == nil {
 			if model.committed.of(tp) < 0 {
-				return plan, call.Refuse(http.StatusConflict, "the group has no committed offset in %s to shift: pass ?to=", tp)
+				return plan, call.Reject(http.StatusConflict, "the group has no committed offset in %s to shift: pass ?to=", tp)
 			}
 			to = new(records.Shifted(model.committed.of(tp), where.shift))
 		}
-		span := to.Resolve(*borders[tp])
+		span := to.Resolve(*bounds[tp])
 		plan.Partitions = append(plan.Partitions, view.PlannedOffset{
 			Topic: tp.Topic, Partition: tp.Partition, Committed: g.committed.of(tp), Offset: span.Start,
-			Lag: borders[tp].End - span.Start, Note: span.Note,
+			Lag: bounds[tp].End - span.Start, Note: span.Note,
 		})
 		if plan.Reset.Allowed {
 			plan.Reset = c.Change(access.Read, acl.Topic(tp.Topic))
@@ -118,7 +118,7 @@ func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) 
 		}
 		count := len(topic.Partitions)
 		if highest := slices.Max(append([]int32{0}, choice[name]...)); int(highest) >= count {
-			return nil, call.Refuse(http.StatusNotFound, "%w", records.NoPartition(name, highest, count))
+			return nil, call.Reject(http.StatusNotFound, "%w", records.NoPartition(name, highest, count))
 		}
 		for partition := range int32(count) {
 			if choice.Has(name, partition) {
@@ -132,15 +132,15 @@ func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) 
 // The timestamps that ListOffsets takes for the ends of a log.
 const latest, earliest = -1, -2
 
-// bordersOf asks the leaders of partitions, which are in order, for what a destination is resolved with.
-func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions []kafka.TopicPartition,
+// boundsOf asks the leaders of partitions, which are in order, for what a destination is resolved with.
+func boundsOf(ctx context.Context, c *call.Caller, img *image.Image, partitions []kafka.TopicPartition,
 	to *records.OffsetRange,
-) (map[kafka.TopicPartition]*records.PartitionBorders, error) {
+) (map[kafka.TopicPartition]*records.PartitionBounds, error) {
 	led := map[kafka.BrokerID][]kafka.TopicPartition{}
 	for _, tp := range partitions {
 		p, found := img.Partition(tp)
 		if !found {
-			return nil, call.Refuse(http.StatusNotFound, "partition %s does not exist", tp)
+			return nil, call.Reject(http.StatusNotFound, "partition %s does not exist", tp)
 		}
 		led[p.Leader] = append(led[p.Leader], tp)
 	}
@@ -168,18 +168,18 @@ func bordersOf(ctx context.Context, c *call.Caller, img *image.Image, partitions
 			maps.Copy(listed[i], found[i])
 		}
 	}
-	borders := map[kafka.TopicPartition]*records.PartitionBorders{}
+	bounds := map[kafka.TopicPartition]*records.PartitionBounds{}
 	for _, tp := range partitions {
-		found := &records.PartitionBorders{End: listed[0].of(tp), LogStart: listed[1].of(tp), FromTime: listed[2].of(tp)}
+		found := &records.PartitionBounds{End: listed[0].of(tp), LogStart: listed[1].of(tp), FromTime: listed[2].of(tp)}
 		if found.End < 0 || found.LogStart < 0 {
 			return nil, fmt.Errorf("the leader of %s does not know its offsets yet: %w", tp, kafka.OffsetNotAvailable)
 		}
 		if found.FromTime < 0 { // no record is as young
 			found.FromTime = found.End
 		}
-		borders[tp] = found
+		bounds[tp] = found
 	}
-	return borders, nil
+	return bounds, nil
 }
 
 func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {

@@ -23,7 +23,7 @@ func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error)
 		return done, err
 	}
 	if len(asked.Partitions) == 0 {
-		return done, call.Refuse(http.StatusBadRequest, "the request has no partitions: send the partitions of a reset plan")
+		return done, call.Reject(http.StatusBadRequest, "the request has no partitions: send the partitions of a reset plan")
 	}
 	img := a.Cluster.Image()
 	g, err := describe(r.Context(), c, img, r.PathValue("group"))
@@ -73,13 +73,13 @@ func (g *described) checkPlan(c *call.Caller, img *image.Image, moves []view.Pla
 		case err != nil:
 			return err
 		case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
-			return call.Refuse(http.StatusNotFound, "partition %s does not exist", tp)
+			return call.Reject(http.StatusNotFound, "partition %s does not exist", tp)
 		case move.Offset < 0 || seen[tp]:
-			return call.Refuse(http.StatusBadRequest, "%s needs exactly one offset, which must not be negative", tp)
+			return call.Reject(http.StatusBadRequest, "%s needs exactly one offset, which must not be negative", tp)
 		case len(g.members) > 0:
-			return call.Refuse(http.StatusConflict, hasMembers)
+			return call.Reject(http.StatusConflict, hasMembers)
 		case move.Committed != g.committed.of(tp):
-			return call.Refuse(http.StatusConflict, "the group's committed offset is %d in %s, but the plan expects %d: "+
+			return call.Reject(http.StatusConflict, "the group's committed offset is %d in %s, but the plan expects %d: "+
 				"create a new plan",
 				g.committed.of(tp), tp, move.Committed)
 		}

@@ -118,7 +118,7 @@ func (g *described) removeShareOffsets(ctx context.Context, c *call.Caller, choi
 	request := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: g.name}
 	for _, name := range slices.Sorted(maps.Keys(choice)) {
 		if len(choice[name]) > 0 {
-			return view.Done{}, call.Refuse(http.StatusBadRequest, "the offsets of a share group are deleted by topic: "+
+			return view.Done{}, call.Reject(http.StatusBadRequest, "the offsets of a share group are deleted by topic: "+
 				"omit the partitions")
 		}
 		request.Topics = append(request.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: name})

@@ -30,7 +30,7 @@ func (g *described) describeStreams(ctx context.Context, c *call.Caller, img *im
 	g.streams = &view.StreamsGroup{Status: streamsinfo.StatusOf(&found), Threads: []view.StreamsThread{}}
 	inputs := streamsinfo.InputsOf(&found)
 	exists := func(name string, partition int32) bool {
-		topic, ok := img.Heading(name)
+		topic, ok := img.TopicInfo(name)
 		return ok && topic.Has(partition)
 	}
 	for i := range found.Members {

@@ -93,7 +93,7 @@ type names struct {
 	all   map[string]struct{}
 }
 
-// add takes a name, and tells whether it is new and shown.
+// add takes a name, and reports whether it is new and shown.
 func (n *names) add(name string, sees func(string) bool) bool {
 	if _, known := n.all[name]; known {
 		return false

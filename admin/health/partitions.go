@@ -212,7 +212,7 @@ func (j *judge) load() {
 	}
 }
 
-// extremes finds the brokers that have least and most of something, and tells whether they are too far apart.
+// extremes finds the brokers that have least and most of something, and reports whether they are too far apart.
 func extremes(brokers []kafka.BrokerID, of map[kafka.BrokerID]int64, least int64) (
 	low, high kafka.BrokerID, uneven bool,
 ) {

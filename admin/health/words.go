@@ -54,7 +54,7 @@ func foreign(text string) string {
 	}, text)
 }
 
-// isPlain tells whether a name can stand in a command line as it is.
+// isPlain reports whether a name can stand in a command line as it is.
 func isPlain(name string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	return name != "" && len(name) <= maxQuoted && name[0] != '-' && strings.Trim(name, letters) == ""

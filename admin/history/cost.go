@@ -65,7 +65,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 			err = sums.addLog(ctx, tree, tree.Start, tree.Items())
 		}
 		if err != nil {
-			return shown, call.Refuse(http.StatusServiceUnavailable, "read the manifest of partition %d: %w", i, err)
+			return shown, call.Reject(http.StatusServiceUnavailable, "read the manifest of partition %d: %w", i, err)
 		}
 	}
 	shown = view.TopicHistory{
@@ -92,7 +92,7 @@ func retentions(r *http.Request, present int64) ([]view.Saving, error) {
 	if text := r.URL.Query().Get("retention.ms"); text != "" {
 		ms, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || ms < 0 {
-			return nil, call.Refuse(http.StatusBadRequest, "retention.ms=%q is not a non-negative integer", text)
+			return nil, call.Reject(http.StatusBadRequest, "retention.ms=%q is not a non-negative integer", text)
 		}
 		all = append(all, ms)
 	}

@@ -80,14 +80,14 @@ func (d *Drop) disabledTopic(r *http.Request) (*image.Topic, error) {
 	case topic.Attached():
 		return nil, errAttached(topic.Name)
 	case settings.IsTiered(topic.Configs):
-		return nil, call.Refuse(http.StatusConflict, "tiered storage is enabled for topic %s: only a topic with "+
+		return nil, call.Reject(http.StatusConflict, "tiered storage is enabled for topic %s: only a topic with "+
 			"remote.storage.enable=false can give up its remote records", topic.Name)
 	case settings.IsHeld(topic.Configs):
-		return nil, call.Refuse(http.StatusConflict, "%w", settings.HeldError(topic.Name))
+		return nil, call.Reject(http.StatusConflict, "%w", settings.HeldError(topic.Name))
 	}
 	err = command.NeedLevel("giving up remote records", command.Level9, img.FeatureLevel(command.Feature))
 	if err != nil {
-		return nil, call.Refuse(http.StatusConflict, "%w", err)
+		return nil, call.Reject(http.StatusConflict, "%w", err)
 	}
 	return topic, nil
 }
@@ -96,7 +96,7 @@ func (d *Drop) drop(r *http.Request, c *call.Caller) (view.TierDrop, error) {
 	text := cmp.Or(r.URL.Query().Get("dry_run"), "false")
 	dryRun, err := strconv.ParseBool(text)
 	if err != nil {
-		return view.TierDrop{}, call.Refuse(http.StatusBadRequest, "dry_run=%q is neither true nor false", text)
+		return view.TierDrop{}, call.Reject(http.StatusBadRequest, "dry_run=%q is neither true nor false", text)
 	}
 	topic, err := d.disabledTopic(r)
 	if err != nil {

@@ -33,7 +33,7 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 		err = json.Unmarshal(response, &shown)
 	}
 	if err != nil {
-		return shown, call.Refuse(http.StatusServiceUnavailable,
+		return shown, call.Reject(http.StatusServiceUnavailable,
 			"request the garbage report from the controller: %w", err)
 	}
 	return shown, nil

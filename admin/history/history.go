@@ -181,7 +181,7 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	return verifiedAt, nil
 }
 
-// hadObjects tells whether the bucket has records that a topic had at a time: else it was not verified then.
+// hadObjects reports whether the bucket has records that a topic had at a time: else it was not verified then.
 func (a *API) hadObjects(ctx context.Context, topic *image.Topic, at int64) bool {
 	for i := range topic.Partitions {
 		tree, err := a.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
@@ -200,7 +200,7 @@ func actions(c *call.Caller) view.HistoryActions {
 const notTiered = "the topic does not use tiered storage: set remote.storage.enable=true"
 
 func errAttached(topic string) error {
-	return call.Refuse(http.StatusConflict, "topic %s is attached from another cluster: send this request there", topic)
+	return call.Reject(http.StatusConflict, "topic %s is attached from another cluster: send this request there", topic)
 }
 
 func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) {
@@ -219,9 +219,9 @@ func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	case topic.Attached():
 		return done, errAttached(topic.Name)
 	case !config.RemoteStorageEnable:
-		return done, call.Refuse(http.StatusConflict, notTiered)
+		return done, call.Reject(http.StatusConflict, notTiered)
 	case config.RemoteCopyDisable:
-		return done, call.Refuse(http.StatusConflict, "uploads are disabled because remote.log.copy.disable is true")
+		return done, call.Reject(http.StatusConflict, "uploads are disabled because remote.log.copy.disable is true")
 	}
 	sealed, err := look.Seal(r.Context(), topic)
 	c.Audit("segments sealed", "topic", topic.Name, "segments", sealed)

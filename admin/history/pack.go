@@ -84,7 +84,7 @@ func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
 		return nil, errAttached(topic.Name)
 	}
 	if err == nil && !isTiered(topic) {
-		return nil, call.Refuse(http.StatusConflict, notTiered)
+		return nil, call.Reject(http.StatusConflict, notTiered)
 	}
 	return topic, err
 }
@@ -92,7 +92,7 @@ func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
 // packable is topic for the routes that ask brokers: those of older releases do not have packRPC.
 func (p *Pack) packable(r *http.Request) (*image.Topic, error) {
 	if err := command.NeedLevel("packing", command.Level3, p.Image().FeatureLevel(command.Feature)); err != nil {
-		return nil, call.Refuse(http.StatusConflict, "%w", err)
+		return nil, call.Reject(http.StatusConflict, "%w", err)
 	}
 	return p.topic(r)
 }
@@ -111,7 +111,7 @@ func (p *Pack) startable(r *http.Request) (*image.Topic, error) {
 		err = p.checkIdle(r.Context(), topic)
 	}
 	if err != nil {
-		return nil, call.Refuse(http.StatusConflict, "%w", err)
+		return nil, call.Reject(http.StatusConflict, "%w", err)
 	}
 	return topic, nil
 }
@@ -127,7 +127,7 @@ func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, err
 	}
 	found, err := p.Repacker.Estimate(r.Context(), topic)
 	if err != nil {
-		return view.PackEstimate{}, call.Refuse(http.StatusServiceUnavailable, "%w", err)
+		return view.PackEstimate{}, call.Reject(http.StatusServiceUnavailable, "%w", err)
 	}
 	return view.PackEstimate{
 		Topic: topic.Name, Objects: found.Objects, Bytes: found.Bytes, PackedBytes: found.PackedBytes,
@@ -159,7 +159,7 @@ func (p *Pack) start(r *http.Request, c *call.Caller) (shown view.Packing, err e
 	text := cmp.Or(r.URL.Query().Get("rate"), "0")
 	rate, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return shown, call.Refuse(http.StatusBadRequest, "rate=%q is not a non-negative number of bytes per second", text)
+		return shown, call.Reject(http.StatusBadRequest, "rate=%q is not a non-negative number of bytes per second", text)
 	}
 	c.Audit("packing started", "topic", topic.Name)
 	return sumPacking(topic, p.ask(r.Context(), topic, packRequest{Start: true, BytesPerSecond: int64(rate)})), nil

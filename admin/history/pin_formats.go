@@ -36,6 +36,6 @@ func (f formats) need(format string) error {
 	if slices.Contains(f, format) {
 		return nil
 	}
-	return call.Refuse(http.StatusConflict, "the range has %s data, which this client does not read: upgrade the client "+
+	return call.Reject(http.StatusConflict, "the range has %s data, which this client does not read: upgrade the client "+
 		"or read from the brokers (a client that reads it requests POST %s?formats=%s)", format, view.PathPins, format)
 }

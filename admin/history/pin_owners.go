@@ -60,10 +60,10 @@ func (p *Pins) checkPinShare(c *call.Caller, added int) error {
 	}
 	switch {
 	case own > maxUserPins:
-		return call.Refuse(http.StatusConflict, "%s has reached the limit of %d pins: end some, or wait until they expire",
+		return call.Reject(http.StatusConflict, "%s has reached the limit of %d pins: end some, or wait until they expire",
 			principal, maxUserPins)
 	case len(pins)+added > command.MaxPins-reservedPins:
-		return call.Refuse(http.StatusConflict, "the cluster has %d pins, and the rest is reserved for administrators: "+
+		return call.Reject(http.StatusConflict, "the cluster has %d pins, and the rest is reserved for administrators: "+
 			"end some, or wait until they expire", command.MaxPins-reservedPins)
 	}
 	return nil

@@ -64,7 +64,7 @@ func serverOfReaders() (pinServer, *storedPins) {
 
 func takePin(s pinServer, user string) int { return s(user, http.MethodPost, "") }
 
-func TestF183EachUserHasAShareOfThePinsAndAdministratorsAReserve(t *testing.T) {
+func TestEachUserHasAShareOfThePinsAndAdministratorsAReserve(t *testing.T) {
 	s, _ := serverOfReaders()
 	for _, c := range []struct {
 		user string
@@ -80,7 +80,7 @@ func TestF183EachUserHasAShareOfThePinsAndAdministratorsAReserve(t *testing.T) {
 	}
 }
 
-func TestF183ConcurrentRequestsDoNotExceedTheShareOfPins(t *testing.T) {
+func TestConcurrentRequestsDoNotExceedTheShareOfPins(t *testing.T) {
 	s, pins := serverOfReaders()
 	for range maxUserPins - 1 {
 		takePin(s, "a")

@@ -65,7 +65,7 @@ func (p *Pins) Routes() []call.Route {
 func (p *Pins) pin(r *http.Request, c *call.Caller) (view.Pin, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	wish, err := p.pinRequest(r, c)
+	spec, err := p.pinRequest(r, c)
 	if err == nil {
 		err = p.checkPinShare(c, 1)
 	}
@@ -73,19 +73,19 @@ func (p *Pins) pin(r *http.Request, c *call.Caller) (view.Pin, error) {
 		return view.Pin{}, err
 	}
 	id := newPinID(c.Who.Principal)
-	pin, err := p.create(ctx, id, wish)
+	pin, err := p.create(ctx, id, spec)
 	if err == nil {
 		err = p.confirmPinShare(ctx, c, id)
 	}
 	if err != nil {
-		return view.Pin{}, fmt.Errorf("pin topic %s: %w", wish.topic.Name, err)
+		return view.Pin{}, fmt.Errorf("pin topic %s: %w", spec.topic.Name, err)
 	}
-	c.Audit("pin created", "pin", id.Hex(), "topic", wish.topic.Name)
+	c.Audit("pin created", "pin", id.Hex(), "topic", spec.topic.Name)
 	return pin, nil
 }
 
-// pinWish is what is to be pinned.
-type pinWish struct {
+// pinSpec is what is to be pinned.
+type pinSpec struct {
 	topic  *image.Topic
 	ranges []command.PartitionRange
 	lease  time.Duration
@@ -93,35 +93,35 @@ type pinWish struct {
 }
 
 // pinRequest reads what is to be pinned.
-func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (wish pinWish, err error) {
+func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (spec pinSpec, err error) {
 	if err := c.NeedSome(r, access.Read, access.Topic); err != nil {
-		return wish, err
+		return spec, err
 	}
 	var request view.PinRequest
 	const fields = 3 // of the request itself
 	if err := call.ReadUpTo(r, &request, maxPinRequestBytes, command.MaxPinRanges+fields); err != nil {
-		return wish, fmt.Errorf(`a pin is requested as {"topic":"events"}: %w`, err)
+		return spec, fmt.Errorf(`a pin is requested as {"topic":"events"}: %w`, err)
 	}
 	if err := c.Need(access.Read, acl.Topic(request.Topic)); err != nil {
-		return wish, err
+		return spec, err
 	}
-	if wish.lease, err = leaseOf(request.LeaseMs); err != nil {
-		return wish, err
+	if spec.lease, err = leaseOf(request.LeaseMs); err != nil {
+		return spec, err
 	}
 	topic, err := call.FindTopic(p.Image(), request.Topic)
 	if err != nil {
-		return wish, err
+		return spec, err
 	}
 	if !isTiered(topic) {
-		return wish, call.Refuse(http.StatusConflict,
+		return spec, call.Reject(http.StatusConflict,
 			"topic %s does not use tiered storage: set remote.storage.enable=true", topic.Name)
 	}
-	wish.topic, wish.reads = topic, formatsOf(r)
-	if err := wish.reads.need(view.FormatAttached); err != nil && topic.Attached() {
-		return wish, err
+	spec.topic, spec.reads = topic, formatsOf(r)
+	if err := spec.reads.need(view.FormatAttached); err != nil && topic.Attached() {
+		return spec, err
 	}
-	wish.ranges, err = pinRanges(topic, request.Partitions)
-	return wish, err
+	spec.ranges, err = pinRanges(topic, request.Partitions)
+	return spec, err
 }
 
 func leaseOf(leaseMs int64) (time.Duration, error) {
@@ -130,7 +130,7 @@ func leaseOf(leaseMs int64) (time.Duration, error) {
 	case leaseMs == 0:
 		return defaultLease, nil
 	case leaseMs < 0 || leaseMs > maxLease.Milliseconds():
-		return 0, call.Refuse(http.StatusBadRequest,
+		return 0, call.Reject(http.StatusBadRequest,
 			"invalid lease of %d ms: a lease lasts 1 to %d ms (seven days), and can be extended", leaseMs,
 			maxLease.Milliseconds())
 	}
@@ -142,14 +142,14 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	var ranges []command.PartitionRange
 	for _, part := range wanted {
 		if part.Partition < 0 || int(part.Partition) >= len(topic.Partitions) {
-			return nil, call.Refuse(http.StatusBadRequest, "topic %s has no partition %d", topic.Name, part.Partition)
+			return nil, call.Reject(http.StatusBadRequest, "topic %s has no partition %d", topic.Name, part.Partition)
 		}
 		to := part.To
 		if to == 0 {
 			to = math.MaxInt64
 		}
 		if part.From < 0 || to < part.From {
-			return nil, call.Refuse(http.StatusBadRequest, "invalid range [%d, %d) for partition %d", part.From, part.To,
+			return nil, call.Reject(http.StatusBadRequest, "invalid range [%d, %d) for partition %d", part.From, part.To,
 				part.Partition)
 		}
 		ranges = append(ranges, command.PartitionRange{Partition: part.Partition, From: part.From, To: to})
@@ -157,7 +157,7 @@ func pinRanges(topic *image.Topic, wanted []view.PinRange) ([]command.PartitionR
 	slices.SortFunc(ranges, func(a, b command.PartitionRange) int { return cmp.Compare(a.Partition, b.Partition) })
 	for i := 1; i < len(ranges); i++ {
 		if ranges[i].Partition == ranges[i-1].Partition {
-			return nil, call.Refuse(http.StatusBadRequest, "partition %d is listed twice", ranges[i].Partition)
+			return nil, call.Reject(http.StatusBadRequest, "partition %d is listed twice", ranges[i].Partition)
 		}
 	}
 	return ranges, nil
@@ -195,7 +195,7 @@ func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error
 		text := r.URL.Query().Get("lease.ms")
 		leaseMs, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
 		if err != nil {
-			return shown, call.Refuse(http.StatusBadRequest, "lease.ms=%s is not a number", text)
+			return shown, call.Reject(http.StatusBadRequest, "lease.ms=%s is not a number", text)
 		}
 		lease, err := leaseOf(leaseMs)
 		if err == nil {
@@ -228,14 +228,14 @@ func (p *Pins) changePin(r *http.Request, c *call.Caller,
 	text := r.PathValue("id")
 	data, err := hex.DecodeString(text)
 	if err != nil || len(data) != len(kafka.UUID{}) {
-		return shown, call.Refuse(http.StatusBadRequest, "invalid pin id %q: expected 32 hexadecimal digits", text)
+		return shown, call.Reject(http.StatusBadRequest, "invalid pin id %q: expected 32 hexadecimal digits", text)
 	}
 	if err = p.authorizePin(c, kafka.UUID(data)); err == nil {
 		shown, err = change(ctx, kafka.UUID(data))
 	}
 	switch {
 	case errors.Is(err, command.ErrNoPin):
-		return shown, call.Refuse(http.StatusNotFound, "pin %s: %w", text, err)
+		return shown, call.Reject(http.StatusNotFound, "pin %s: %w", text, err)
 	case err != nil:
 		return shown, fmt.Errorf("pin %s: %w", text, err)
 	}
@@ -255,7 +255,7 @@ func (p *Pins) authorizePin(c *call.Caller, id kafka.UUID) error {
 	case pin.Topic == "":
 		return c.Need(access.Alter, acl.Cluster())
 	case c.Need(access.Read, acl.Topic(pin.Topic)) != nil:
-		return call.Refuse(http.StatusForbidden, "%s is not authorized to READ the pin's topic",
+		return call.Reject(http.StatusForbidden, "%s is not authorized to READ the pin's topic",
 			c.Who.Principal) // nor learn the name
 	case belongsToAnother(id, c.Who.Principal):
 		if err := c.Need(access.Alter, acl.Cluster()); err != nil {

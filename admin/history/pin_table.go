@@ -40,19 +40,19 @@ func (p *Pins) PinForTable(ctx context.Context, topicID kafka.TopicID, from map[
 	if !found || !isTiered(topic) {
 		return nil, nil
 	}
-	wish := pinWish{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}}
+	spec := pinSpec{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}}
 	for i, partition := range topic.Partitions {
 		if first, wanted := from[int32(i)]; wanted && partition.Tier != nil && first < partition.Tier.End {
-			wish.ranges = append(wish.ranges, command.PartitionRange{Partition: int32(i), From: first, To: math.MaxInt64})
+			spec.ranges = append(spec.ranges, command.PartitionRange{Partition: int32(i), From: first, To: math.MaxInt64})
 		}
 	}
-	if len(wish.ranges) == 0 {
+	if len(spec.ranges) == 0 {
 		return nil, nil
 	}
 	if len(pins) >= command.MaxPins-reservedPins {
 		return nil, errors.New("the cluster has too many pins: see `firn tier pins`")
 	}
-	pin, err := p.create(ctx, id, wish)
+	pin, err := p.create(ctx, id, spec)
 	if err != nil {
 		return nil, err
 	}

@@ -39,14 +39,14 @@ const unpinTimeout = 5 * time.Second
 // The manifest is read only when the pin is part of the metadata: what it then lists cannot
 // be collected, and what was taken out of it before, which may be collected, is not in it. What has come to the log
 // meanwhile is above the pinned range, and cut off.
-func (p *Pins) create(ctx context.Context, id kafka.UUID, wish pinWish) (view.Pin, error) {
-	meta, topic, ranges, lease := p.Metadata, wish.topic, wish.ranges, wish.lease
+func (p *Pins) create(ctx context.Context, id kafka.UUID, spec pinSpec) (view.Pin, error) {
+	meta, topic, ranges, lease := p.Metadata, spec.topic, spec.ranges, spec.lease
 	if len(ranges) == 0 {
 		ranges = wholeTopic(topic)
 	}
 	pin := command.Pin{ID: id, TopicID: topic.ID, DeadlineMs: meta.ElapsedMs() + lease.Milliseconds()}
 	for _, wanted := range ranges {
-		known, err := p.partition(topic, wanted, wish.reads)
+		known, err := p.partition(topic, wanted, spec.reads)
 		if err != nil {
 			return view.Pin{}, err
 		}
@@ -58,7 +58,7 @@ func (p *Pins) create(ctx context.Context, id kafka.UUID, wish pinWish) (view.Pi
 	_, err := meta.Propose(ctx, command.PinSnapshot{Pin: pin, ElapsedMs: meta.ElapsedMs()})
 	for i := 0; i < len(pin.Ranges) && err == nil; i++ {
 		var partition view.PinPartition
-		partition, err = p.partition(topic, pin.Ranges[i], wish.reads)
+		partition, err = p.partition(topic, pin.Ranges[i], spec.reads)
 		shown.Partitions = append(shown.Partitions, partition)
 	}
 	if err == nil {

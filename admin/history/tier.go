@@ -152,7 +152,7 @@ func (t *Tier) objects(r *http.Request, _ *call.Caller) (shown view.TierObjects,
 		}
 		for entry, err := range t.segments(r.Context(), tp) {
 			if err != nil {
-				return shown, call.Refuse(http.StatusInternalServerError, "list the objects of %s-%d: %w", topic.Name, i, err)
+				return shown, call.Reject(http.StatusInternalServerError, "list the objects of %s-%d: %w", topic.Name, i, err)
 			}
 			shown.Entries = append(shown.Entries, view.TierEntry{
 				Topic: topic.Name, Partition: tp.Partition,

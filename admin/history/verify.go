@@ -23,7 +23,7 @@ func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verificati
 	if text := r.URL.Query().Get("broker"); text != "" {
 		id, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return view.Verification{}, call.Refuse(http.StatusBadRequest, "broker=%s is not a broker id", text)
+			return view.Verification{}, call.Reject(http.StatusBadRequest, "broker=%s is not a broker id", text)
 		}
 		of = kafka.BrokerID(id)
 	}
@@ -35,7 +35,7 @@ func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verifica
 	err, query := verify.ErrBusy, r.URL.Query()
 	request := verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))}
 	for _, name := range request.Topics {
-		if topic, _ := t.Image().Heading(name); topic.Attached() {
+		if topic, _ := t.Image().TopicInfo(name); topic.Attached() {
 			return view.Verification{}, errAttached(name)
 		}
 	}
@@ -47,7 +47,7 @@ func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verifica
 		err = t.Verifier.Start(request)
 	}
 	if err != nil {
-		return view.Verification{}, call.Refuse(http.StatusConflict, "%w", err)
+		return view.Verification{}, call.Reject(http.StatusConflict, "%w", err)
 	}
 	shown, err := t.visibleVerification(r.Context(), c, t.Nodes.Self)
 	shown.Avoided = avoided
@@ -80,7 +80,7 @@ func (t *Tier) stopVerification(r *http.Request, c *call.Caller) (view.Verificat
 func (t *Tier) visibleVerification(ctx context.Context, c *call.Caller, of kafka.BrokerID) (view.Verification, error) {
 	shown, err := t.verification(ctx, of)
 	if err != nil {
-		return shown, call.Refuse(http.StatusServiceUnavailable, "%w", err)
+		return shown, call.Reject(http.StatusServiceUnavailable, "%w", err)
 	}
 	shown.Topics = slices.DeleteFunc(slices.Clone(shown.Topics), func(topic string) bool { return !c.SeesTopic(topic) })
 	shown.Findings = slices.DeleteFunc(shown.Findings, func(found view.Finding) bool { return !c.SeesTopic(found.Topic) })

@@ -26,7 +26,7 @@ func readChange(r *http.Request) (link.Change, error) {
 		return link.Change{}, err
 	}
 	if request.TimeoutMs < 0 || request.TimeoutMs > maxPromoteTimeout.Milliseconds() {
-		return link.Change{}, call.Refuse(http.StatusBadRequest, "the timeout must be between 0 and %v: to wait longer, "+
+		return link.Change{}, call.Reject(http.StatusBadRequest, "the timeout must be between 0 and %v: to wait longer, "+
 			"run `firn link status --wait` first", maxPromoteTimeout)
 	}
 	return link.Change{

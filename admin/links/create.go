@@ -84,11 +84,11 @@ func (a *API) linkToCheck(r *http.Request) (*image.Link, error) {
 		return planned, nil
 	}
 	if !reflect.DeepEqual(planned, &image.Link{Name: planned.Name}) {
-		return nil, call.Refuse(http.StatusBadRequest, "options require --from: an existing link is checked with its own")
+		return nil, call.Reject(http.StatusBadRequest, "options require --from: an existing link is checked with its own")
 	}
 	stored, err := a.stored(r)
 	if err != nil && call.StatusOf(err) == http.StatusNotFound {
-		err = call.Refuse(http.StatusNotFound, "link %.100q does not exist: to check a new link, add --from HOST:PORT",
+		err = call.Reject(http.StatusNotFound, "link %.100q does not exist: to check a new link, add --from HOST:PORT",
 			planned.Name)
 	}
 	return stored, err

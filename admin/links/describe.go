@@ -47,7 +47,7 @@ func (a *API) describeAll(ctx context.Context, timeout time.Duration, sees healt
 // nothing has failed.
 func withDeleted(all []view.Link, img *image.Image, sees health.Sight) []view.Link {
 	deleted := map[string]*link.Status{}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if !topic.Linked() {
 			continue
 		}
@@ -90,8 +90,8 @@ func withoutController(img *image.Image, cause error) (all []link.Status) {
 		status := link.Status{
 			Link: *stored, State: view.LinkUnknown, Error: "failed to reach the controller: " + cause.Error(), Progress: unknown,
 		}
-		for _, heading := range img.LinkTopics(stored.Name) {
-			topic, _ := img.TopicByID(heading.ID)
+		for _, info := range img.LinkTopics(stored.Name) {
+			topic, _ := img.TopicByID(info.ID)
 			status.Topics = append(status.Topics, link.TopicStatus{
 				Topic: topic.Name, State: view.LinkUnknown, Partitions: len(topic.Partitions), Progress: unknown,
 				SourceRetentionMs: -1,
@@ -170,7 +170,7 @@ func describeTransaction(t link.Transaction) view.LinkTransaction {
 
 // advice says what to do about a stopped topic.
 func advice(img *image.Image, t *link.TopicStatus) string {
-	topic, _ := img.Heading(t.Topic)
+	topic, _ := img.TopicInfo(t.Topic)
 	if t.State != link.Stopped || topic.Link == nil {
 		return ""
 	}

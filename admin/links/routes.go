@@ -105,11 +105,11 @@ func (a *API) stored(r *http.Request) (*image.Link, error) {
 }
 
 func notFound(name string) error {
-	return call.Refuse(http.StatusNotFound, "link %.100q does not exist: `firn link status` lists the links", name)
+	return call.Reject(http.StatusNotFound, "link %.100q does not exist: `firn link status` lists the links", name)
 }
 
 func rejection(err error) error {
-	return call.Refuse(call.StatusOf(err), "%s", withoutCode(err.Error()))
+	return call.Reject(call.StatusOf(err), "%s", withoutCode(err.Error()))
 }
 
 // withoutCode removes Kafka's descriptions of the codes that only classify an error.

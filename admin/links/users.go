@@ -34,7 +34,7 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults
 	}
 	plan, shown, err := planUsers(a.Metadata.Image(), request)
 	if err != nil {
-		return shown, call.Refuse(http.StatusBadRequest, "no user was added: %w", err)
+		return shown, call.Reject(http.StatusBadRequest, "no user was added: %w", err)
 	}
 	for chunk := range slices.Chunk(plan.Set, credentialsPerCommand) {
 		if _, err := a.Metadata.Propose(r.Context(), command.AlterCredentials{Set: chunk}); err != nil {

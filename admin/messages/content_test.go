@@ -103,7 +103,7 @@ func TestTheCommandOfASearch(t *testing.T) {
 	}
 }
 
-func TestF183ReadersLeaveRoomForOtherUsersAndAdministrators(t *testing.T) {
+func TestReadersLeaveRoomForOtherUsersAndAdministrators(t *testing.T) {
 	var all readers
 	var leaves []func()
 	expect := func(user string, want int) {

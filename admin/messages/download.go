@@ -66,7 +66,7 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	offset := p.number("offset", r.PathValue("offset"), 0, 1<<62)
 	shown := s.viewer(c, log.Topic, p.format(), wholeBytes)
 	if err := p.finish(); err != nil {
-		return nil, shown, call.Refuse(http.StatusBadRequest, "%w", err)
+		return nil, shown, call.Reject(http.StatusBadRequest, "%w", err)
 	}
 	_, leave, err := s.enter(c)
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	c.Audit("message read", "topic", log.Topic.Name, "partition", partition, "offset", offset)
 	found, err := (&search.Search{Log: log, Heavy: s.Heavy}).Record(r.Context(), int32(partition), offset)
 	if errors.Is(err, search.ErrNoRecord) {
-		err = call.Refuse(http.StatusNotFound, "%w", err)
+		err = call.Reject(http.StatusNotFound, "%w", err)
 	}
 	return found, shown, err
 }
@@ -93,7 +93,7 @@ func (s *service) message(r *http.Request, c *call.Caller) (view.Message, error)
 func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
 	field := r.PathValue("field")
 	if field != "key" && field != "value" {
-		return call.Refuse(http.StatusNotFound, "unknown message field %q: use key or value", field)
+		return call.Reject(http.StatusNotFound, "unknown message field %q: use key or value", field)
 	}
 	found, _, err := s.record(r, c)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) 
 		data = found.Key
 	}
 	if data == nil {
-		return call.Refuse(http.StatusNotFound, "the %s of this message is null", field)
+		return call.Reject(http.StatusNotFound, "the %s of this message is null", field)
 	}
 	attach(w, fmt.Sprintf("%s-%d-%d.%s", r.PathValue("topic"), found.Partition, found.Offset, field))
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))

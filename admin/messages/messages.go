@@ -88,7 +88,7 @@ func Routes(options Options) []call.Route {
 // open finds a topic for a caller that has a right to it. Others do not learn whether it exists.
 func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
 	if s.Withheld {
-		return nil, call.Refuse(http.StatusForbidden, "this listener does not show records, because it has no "+
+		return nil, call.Reject(http.StatusForbidden, "this listener does not show records, because it has no "+
 			"authentication while the node's Kafka clients do: set firn.http.security.listener on the node, or "+
 			"firn.http.write=true if everyone who can reach it is trusted")
 	}
@@ -111,7 +111,7 @@ func (s *service) checkStop(r *http.Request) error {
 	}
 	select {
 	case <-s.stopping:
-		return call.Refuse(http.StatusServiceUnavailable, "this node is shutting down: use another node, or retry later")
+		return call.Reject(http.StatusServiceUnavailable, "this node is shutting down: use another node, or retry later")
 	default:
 		return nil
 	}

@@ -27,7 +27,7 @@ func (s *service) produce(r *http.Request, c *call.Caller) (view.Produced, error
 	}
 	record, err := recordOf(&message, len(log.Topic.Partitions))
 	if err != nil {
-		return view.Produced{}, call.Refuse(http.StatusBadRequest, "%w", err)
+		return view.Produced{}, call.Reject(http.StatusBadRequest, "%w", err)
 	}
 	producer := log.Producer()
 	partition := producer.Add(record, record.Partition, time.Now())

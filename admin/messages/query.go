@@ -138,7 +138,7 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 }
 
 func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
-	offsets := records.OffsetRange{From: records.Border{Kind: records.AtStart}, To: records.Border{Kind: records.AtEnd}}
+	offsets := records.OffsetRange{From: records.Bound{Kind: records.AtStart}, To: records.Bound{Kind: records.AtEnd}}
 	offset, from, until := p.text("offset"), p.text("time"), p.text("until")
 	switch {
 	case (offset != "") != (start == startOffset):
@@ -146,7 +146,7 @@ func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
 	case (from != "") != (start == startTime):
 		p.fail("time", "required with start=time, and not allowed otherwise")
 	case start == startOffset:
-		offsets.From = records.Border{Kind: records.AtOffset, Value: p.number("offset", offset, 0, 1<<62)}
+		offsets.From = records.Bound{Kind: records.AtOffset, Value: p.number("offset", offset, 0, 1<<62)}
 	case start == startTime:
 		offsets.From = p.moment("time", from, now)
 	case start == startLive:
@@ -166,7 +166,7 @@ func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
 }
 
 // moment reads a time as `firn consume` does.
-func (p *parameters) moment(name, text string, now time.Time) records.Border {
+func (p *parameters) moment(name, text string, now time.Time) records.Bound {
 	parsed, err := records.ParseOffsetRange("@"+strings.TrimSpace(text), now)
 	switch {
 	case err != nil || parsed.Bounded || parsed.From.Kind != records.AtTimestamp:

@@ -61,7 +61,7 @@ func (r *readers) enter(principal string, administrator bool, bytesPerSecond int
 		user = &reader{bytes: limit.NewBytes(float64(bytesPerSecond))}
 	}
 	if r.calls >= callLimit(user.calls, administrator) || user.calls == maxUserCalls {
-		return nil, nil, call.Refuse(http.StatusTooManyRequests, "too many searches: this node is running %d, %d of them "+
+		return nil, nil, call.Reject(http.StatusTooManyRequests, "too many searches: this node is running %d, %d of them "+
 			"for %s; stop one, or wait until one has finished", r.calls, user.calls, principal)
 	}
 	if r.users == nil {

@@ -52,7 +52,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	}
 	q, err := parseQuery(r.URL.RawQuery, len(log.Topic.Partitions), time.Now())
 	if err != nil {
-		return nil, call.Refuse(http.StatusBadRequest, "%w", err)
+		return nil, call.Reject(http.StatusBadRequest, "%w", err)
 	}
 	bytes, leave, err := s.enter(c)
 	if err != nil {
@@ -131,7 +131,7 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 	if r.cursor != "" {
 		if spans, err = search.ParseCursor(r.cursor, r.topic.ID, len(r.topic.Partitions)); err != nil {
-			return nil, call.Refuse(http.StatusBadRequest, "invalid cursor: %w", err)
+			return nil, call.Reject(http.StatusBadRequest, "invalid cursor: %w", err)
 		}
 	} else {
 		partitions := r.partitions
@@ -151,7 +151,7 @@ func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 // whole is spans for a call that takes all matches: a partition that is left out is an error there.
 func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
 	if r.start == startLive {
-		return nil, call.Refuse(http.StatusBadRequest, "start: a live search never ends: use another start")
+		return nil, call.Reject(http.StatusBadRequest, "start: a live search never ends: use another start")
 	}
 	r.search.Whole = true
 	return r.spans(ctx)
@@ -191,7 +191,7 @@ func (r *reading) progress() view.SearchProgress {
 	return progress
 }
 
-// lineIsDue tells whether it is time for one.
+// lineIsDue reports whether it is time for one.
 func (r *reading) lineIsDue() bool {
 	if r.lastLine.IsZero() {
 		return time.Since(r.began) >= lineEvery

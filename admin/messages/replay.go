@@ -70,9 +70,9 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 func (s *service) target(c *call.Caller, p *replay) (*search.Leaders, error) {
 	switch {
 	case p.To == "" || p.To == p.topic.Name:
-		return nil, call.Refuse(http.StatusBadRequest, "to: specify a different topic as the destination")
+		return nil, call.Reject(http.StatusBadRequest, "to: specify a different topic as the destination")
 	case p.RecordsPerSecond < 0:
-		return nil, call.Refuse(http.StatusBadRequest, "records_per_second: use a positive number, or 0 for no limit")
+		return nil, call.Reject(http.StatusBadRequest, "records_per_second: use a positive number, or 0 for no limit")
 	}
 	target, err := s.open(c, access.Write, p.To)
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *service) target(c *call.Caller, p *replay) (*search.Leaders, error) {
 		needed = int(slices.Max(p.partitions)) + 1
 	}
 	if has := len(target.Topic.Partitions); p.KeepPartitions && has < needed {
-		return nil, call.Refuse(http.StatusConflict, "keep_partitions: %s has %d partitions but needs %d: add partitions, "+
+		return nil, call.Reject(http.StatusConflict, "keep_partitions: %s has %d partitions but needs %d: add partitions, "+
 			"or partition by key instead", p.To, has, needed)
 	}
 	return target, nil

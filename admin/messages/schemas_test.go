@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestF189ASchemaNeedsReadOnATopicOfItsSubjects(t *testing.T) {
+func TestASchemaNeedsReadOnATopicOfItsSubjects(t *testing.T) {
 	subjects := []string{1: "own-value", 2: "own-com.example.F", 3: "com.example.F", 4: "pay-value", 5: "own-pay-value"}
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var id int

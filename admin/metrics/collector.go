@@ -23,8 +23,8 @@ var _ Groups = (*group.Coordinator)(nil)
 
 // Partitions are the partitions of this broker.
 type Partitions interface {
-	// Borders returns the log start offset and the high watermark.
-	Borders(tp kafka.TopicPartition) (start, highWatermark int64, ok bool)
+	// Bounds returns the log start offset and the high watermark.
+	Bounds(tp kafka.TopicPartition) (start, highWatermark int64, ok bool)
 	// TimestampAt returns the timestamp of the batch that holds an offset, in Unix milliseconds. If that batch lies in the
 	// bucket only, it returns the timestamp of the first batch on disk.
 	TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool)
@@ -32,14 +32,14 @@ type Partitions interface {
 
 // Leaders are the other brokers.
 type Leaders interface {
-	// Elsewhere tells whether a partition exists, and this broker does not lead it.
+	// Elsewhere reports whether a partition exists, and this broker does not lead it.
 	Elsewhere(tp kafka.TopicPartition) bool
-	// Borders asks the leaders of partitions. It leaves out those of which it hears nothing soon.
-	Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]Borders
+	// Bounds asks the leaders of partitions. It leaves out those of which it hears nothing soon.
+	Bounds(partitions []kafka.TopicPartition) map[kafka.TopicPartition]Bounds
 }
 
-// Borders are the log start offset and the high watermark of a partition.
-type Borders struct{ Start, HighWatermark int64 }
+// Bounds are the log start offset and the high watermark of a partition.
+type Bounds struct{ Start, HighWatermark int64 }
 
 // Collector computes the lag at the moment of a scrape, so that deleted groups and topics are gone from the next one.
 // It covers the groups that this broker coordinates:
@@ -61,8 +61,8 @@ type Collector struct {
 	mu sync.Mutex // guards the fields below
 	// unread remembers since when a group has had something to read, so that a group that stands still costs no reads.
 	unread map[groupPartition]unreadSince
-	// known are the borders of the last scrape, which stand in while a partition is between two leaders (MX-07).
-	known map[kafka.TopicPartition]Borders
+	// known are the bounds of the last scrape, which stand in while a partition is between two leaders (MX-07).
+	known map[kafka.TopicPartition]Bounds
 }
 
 type groupPartition struct {
@@ -194,14 +194,14 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	if err != nil {
 		return nil // the coordinator has just changed: nothing is better than a part
 	}
-	borders, elsewhere := c.ask(committed)
+	bounds, elsewhere := c.ask(committed)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.complete(borders, elsewhere)
+	c.complete(bounds, elsewhere)
 	lags := make(map[groupPartition]topicLag, len(committed))
 	unread := make(map[groupPartition]unreadSince)
 	for at, one := range committed {
-		log, ok := borders[at.TopicPartition]
+		log, ok := bounds[at.TopicPartition]
 		if !ok {
 			continue // the topic is going, or its log is offline
 		}
@@ -224,39 +224,39 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	return lags
 }
 
-// ask finds the borders of partitions as their leaders have them, and lists those that this broker does not lead.
+// ask finds the bounds of partitions as their leaders have them, and lists those that this broker does not lead.
 func (c *Collector) ask(committed map[groupPartition]position) (
-	borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition,
+	bounds map[kafka.TopicPartition]Bounds, elsewhere []kafka.TopicPartition,
 ) {
 	wanted := map[kafka.TopicPartition]bool{}
 	for at := range committed {
 		wanted[at.TopicPartition] = true
 	}
-	borders = make(map[kafka.TopicPartition]Borders, len(wanted))
+	bounds = make(map[kafka.TopicPartition]Bounds, len(wanted))
 	for tp := range wanted {
 		if c.leaders.Elsewhere(tp) {
 			elsewhere = append(elsewhere, tp)
-		} else if start, highWatermark, ok := c.partitions.Borders(tp); ok {
-			borders[tp] = Borders{start, highWatermark}
+		} else if start, highWatermark, ok := c.partitions.Bounds(tp); ok {
+			bounds[tp] = Bounds{start, highWatermark}
 		}
 	}
-	maps.Copy(borders, c.leaders.Borders(elsewhere))
-	return borders, elsewhere
+	maps.Copy(bounds, c.leaders.Bounds(elsewhere))
+	return bounds, elsewhere
 }
 
 // complete adds the partitions of which no leader has told, as far as the replica here or the last scrape had come.
 // c.mu is held.
-func (c *Collector) complete(borders map[kafka.TopicPartition]Borders, elsewhere []kafka.TopicPartition) {
+func (c *Collector) complete(bounds map[kafka.TopicPartition]Bounds, elsewhere []kafka.TopicPartition) {
 	for _, tp := range elsewhere {
-		if _, told := borders[tp]; told {
+		if _, told := bounds[tp]; told {
 			continue
 		}
 		last, known := c.known[tp]
-		if start, highWatermark, here := c.partitions.Borders(tp); here || known {
-			borders[tp] = Borders{max(start, last.Start), max(highWatermark, last.HighWatermark)}
+		if start, highWatermark, here := c.partitions.Bounds(tp); here || known {
+			bounds[tp] = Bounds{max(start, last.Start), max(highWatermark, last.HighWatermark)}
 		}
 	}
-	c.known = borders
+	c.known = bounds
 }
 
 // unreadSince finds the timestamp at an offset. c.mu is held.

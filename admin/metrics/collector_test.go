@@ -42,14 +42,14 @@ func (g *fixedGroups) EachOffset(visit func(group.Committed)) error {
 
 // fixedPartitions are partitions as a test wants them: [start, end), and the timestamps that are known.
 type fixedPartitions struct {
-	borders    map[kafka.TopicPartition][2]int64
+	bounds     map[kafka.TopicPartition][2]int64
 	timestamps map[int64]int64
 	reads      int
 }
 
-func (p *fixedPartitions) Borders(tp kafka.TopicPartition) (start, highWatermark int64, ok bool) {
-	borders, ok := p.borders[tp]
-	return borders[0], borders[1], ok
+func (p *fixedPartitions) Bounds(tp kafka.TopicPartition) (start, highWatermark int64, ok bool) {
+	bounds, ok := p.bounds[tp]
+	return bounds[0], bounds[1], ok
 }
 
 func (p *fixedPartitions) TimestampAt(_ kafka.TopicPartition, offset int64) (timestamp int64, ok bool) {
@@ -63,7 +63,7 @@ type alone struct{}
 
 func (alone) Elsewhere(kafka.TopicPartition) bool { return false }
 
-func (alone) Borders([]kafka.TopicPartition) map[kafka.TopicPartition]Borders { return nil }
+func (alone) Bounds([]kafka.TopicPartition) map[kafka.TopicPartition]Bounds { return nil }
 
 // scrape lists the series of a collector, sorted.
 func scrape(t *testing.T, collector prometheus.Collector) []string {
@@ -109,7 +109,7 @@ func TestMX01MX02MX04TheLagOfGroups(t *testing.T) {
 		groups := &fixedGroups{members: map[string]int{"g": 2, "idle": 0}, offsets: map[groupPartition]int64{
 			at("g", 0): 4, at("g", 1): 100, at("g", 2): 12, at("g", 3): 10, at("g", 4): 1,
 		}}
-		partitions := &fixedPartitions{timestamps: map[int64]int64{4: now - 90_000}, borders: map[kafka.TopicPartition][2]int64{
+		partitions := &fixedPartitions{timestamps: map[int64]int64{4: now - 90_000}, bounds: map[kafka.TopicPartition][2]int64{
 			{Topic: "t", Partition: 0}: {0, 10}, {Topic: "t", Partition: 1}: {1000, 1000}, {Topic: "t", Partition: 2}: {0, 10},
 			{Topic: "t", Partition: 3}: {0, 20}, {Topic: "t", Partition: 5}: {0, 10},
 		}}
@@ -130,17 +130,17 @@ func TestMX01MX02MX04TheLagOfGroups(t *testing.T) {
 // TestMX01TheEndIsReadAfterTheCommit: a consumer that reads while metrics are scraped is never ahead of the log, nor is
 // what came meanwhile left out.
 func TestMX01TheEndIsReadAfterTheCommit(t *testing.T) {
-	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{}}
+	partitions := &fixedPartitions{bounds: map[kafka.TopicPartition][2]int64{}}
 	groups := &fixedGroups{offsets: map[groupPartition]int64{at("g", 0): 10},
-		asked: func() { partitions.borders[at("g", 0).TopicPartition] = [2]int64{0, 12} }}
+		asked: func() { partitions.bounds[at("g", 0).TopicPartition] = [2]int64{0, 12} }}
 	if got := scrape(t, NewCollector(groups, partitions, alone{}, 1000)); !slices.Contains(got, "lag g/0/t 2") {
 		t.Errorf("series %v", got)
 	}
 }
 
-// TestF4GroupsWhoseNamesAreNoTextHaveSeries with the replacement character, and those that read the same have one.
-func TestF4GroupsWhoseNamesAreNoTextHaveSeries(t *testing.T) {
-	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{at("", 0).TopicPartition: {0, 10}}}
+// TestGroupsWhoseNamesAreNoTextHaveSeries with the replacement character, and those that read the same have one.
+func TestGroupsWhoseNamesAreNoTextHaveSeries(t *testing.T) {
+	partitions := &fixedPartitions{bounds: map[kafka.TopicPartition][2]int64{at("", 0).TopicPartition: {0, 10}}}
 	groups := &fixedGroups{
 		members: map[string]int{"caf\xe9": 2, "caf\xe8": 1},
 		offsets: map[groupPartition]int64{at("caf\xe9", 0): 3, at("caf\xe8", 0): 7},
@@ -156,10 +156,10 @@ func TestF4GroupsWhoseNamesAreNoTextHaveSeries(t *testing.T) {
 // TestMX10SeriesOfGroupsAreBounded: each kind ends where it is too much, the detailed ones first.
 func TestMX10SeriesOfGroupsAreBounded(t *testing.T) {
 	groups := &fixedGroups{members: map[string]int{"a": 1, "b": 1}, offsets: map[groupPartition]int64{}}
-	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{}}
+	partitions := &fixedPartitions{bounds: map[kafka.TopicPartition][2]int64{}}
 	for i := range int32(3) {
 		groups.offsets[at("a", i)] = 1
-		partitions.borders[at("a", i).TopicPartition] = [2]int64{0, 1}
+		partitions.bounds[at("a", i).TopicPartition] = [2]int64{0, 1}
 	}
 	for bound, want := range map[int]map[string]int{
 		3: {"current_offset": 3, "lag": 3, "lag_seconds": 3, "current_offset_sum": 1, "lag_sum": 1, "lag_seconds_max": 1,
@@ -182,7 +182,7 @@ func TestMX10SeriesOfGroupsAreBounded(t *testing.T) {
 func TestAGroupThatStandsStillCostsOneRead(t *testing.T) {
 	tp := at("g", 0).TopicPartition
 	groups := &fixedGroups{offsets: map[groupPartition]int64{at("g", 0): 1}}
-	partitions := &fixedPartitions{borders: map[kafka.TopicPartition][2]int64{tp: {0, 9}}, timestamps: map[int64]int64{1: 5, 3: 6}}
+	partitions := &fixedPartitions{bounds: map[kafka.TopicPartition][2]int64{tp: {0, 9}}, timestamps: map[int64]int64{1: 5, 3: 6}}
 	collector := NewCollector(groups, partitions, alone{}, 1000)
 	for _, step := range []struct {
 		offset int64

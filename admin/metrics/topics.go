@@ -73,7 +73,7 @@ func (c *TopicCollector) Collect(metrics chan<- prometheus.Metric) {
 				continue
 			}
 			tp := kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
-			start, highWatermark, ok := c.replicas.Borders(tp)
+			start, highWatermark, ok := c.replicas.Bounds(tp)
 			if !ok {
 				continue // its log is offline, or the topic is going
 			}

@@ -112,7 +112,7 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller)
 	}
 	if err != nil {
 		status := http.StatusInternalServerError
-		if call.IsRefusal(err) {
+		if call.IsRejection(err) {
 			status = call.StatusOf(err)
 		}
 		a.Fail(w, status, err)

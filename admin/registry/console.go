@@ -42,7 +42,7 @@ func (s *Console) Routes() []call.Route {
 func consoleHandler[T any](s *Console, handle func(*http.Request, *Reader) (T, error)) call.Handler {
 	return call.JSON(func(r *http.Request, c *call.Caller) (document T, err error) {
 		if s.Withheld {
-			return document, call.Refuse(http.StatusForbidden, "this listener does not show schemas, because it has no "+
+			return document, call.Reject(http.StatusForbidden, "this listener does not show schemas, because it has no "+
 				"authentication while the node's Kafka clients do: set firn.http.security.listener on the node")
 		}
 		reader, err := s.choose(r, r.URL.Query().Get("attached"), c)
@@ -50,7 +50,7 @@ func consoleHandler[T any](s *Console, handle func(*http.Request, *Reader) (T, e
 			document, err = handle(r, reader)
 		}
 		if known, ok := errors.AsType[*registry.Error](err); ok && known.Status() < http.StatusInternalServerError {
-			err = call.Refuse(known.Status(), "%s", known.Message)
+			err = call.Reject(known.Status(), "%s", known.Message)
 		}
 		return document, err
 	})
@@ -132,7 +132,7 @@ func requestedIndex(r *http.Request, parameter string, versions []*registry.Vers
 	}
 	i := slices.IndexFunc(versions, func(v *registry.Version) bool { return strconv.Itoa(int(v.Number)) == text })
 	if i < 0 {
-		return 0, call.Refuse(http.StatusNotFound, "the subject has no version %.20q", text)
+		return 0, call.Reject(http.StatusNotFound, "the subject has no version %.20q", text)
 	}
 	return i, nil
 }

@@ -93,7 +93,7 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	if shown.Groups, shown.GroupPage, err = call.Cut(r, "group_page", groups); err != nil {
 		return shown, err
 	}
-	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Borders), counts)
+	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Bounds), counts)
 	for _, one := range rows {
 		shown.Lost += one.Lost
 	}
@@ -125,10 +125,10 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string) (*rea
 	case errors.Is(err, checkpoint.ErrNone), errors.Is(err, planning.ErrNoTopic):
 		read.impossible = err.Error()
 	case err != nil && ctx.Err() != nil:
-		return nil, call.Refuse(http.StatusServiceUnavailable,
+		return nil, call.Reject(http.StatusServiceUnavailable,
 			"timed out reading the bucket: select fewer topics, or use `firn restore --dry-run`: %w", err)
 	case err != nil:
-		return nil, call.Refuse(http.StatusServiceUnavailable, "read the bucket: %w", err)
+		return nil, call.Reject(http.StatusServiceUnavailable, "read the bucket: %w", err)
 	}
 	a.last = read
 	time.AfterFunc(keptFor, func() { a.forget(img.Index) })

@@ -45,7 +45,7 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 	}
 	if w.gapIsOpen {
 		last := &w.matches[len(w.matches)-1]
-		last.gap = l.border - last.offset - 1
+		last.gap = l.bound - last.offset - 1
 	}
 	l.left.End = max(w.span.Start, l.left.Start)
 	if w.dropped {
@@ -53,7 +53,7 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 		l.left.End = w.oldest.offset
 	}
 	if w.records > 0 {
-		l.at, l.border = -w.oldest.timestamp, w.oldest.offset
+		l.at, l.bound = -w.oldest.timestamp, w.oldest.offset
 	}
 	slices.Reverse(w.matches)
 	l.waiting = w.matches

@@ -89,7 +89,7 @@ func TestTheWaitForABudgetIsNotTakenForALeaderThatIsSilent(t *testing.T) {
 
 func TestAProducerSplitsWhatIsTooLargeForTheTopic(t *testing.T) {
 	topic := &image.Topic{ID: kafka.UUID{1}, Name: "small", Partitions: []*image.Partition{{Leader: 1}}}
-	img, refused := image.Empty().WithTopic(topic), 0
+	img, rejected := image.Empty().WithTopic(topic), 0
 	var stored []byte // the keys
 	producer := (&Leaders{
 		Topic: topic, Image: func() *image.Image { return img },
@@ -99,7 +99,7 @@ func TestAProducerSplitsWhatIsTooLargeForTheTopic(t *testing.T) {
 			var read record.Iterator
 			if len(batch) > 1000 {
 				answer.ErrorCode = int16(kafka.MessageTooLarge)
-				refused++
+				rejected++
 			} else if read.Reset(batch) == nil {
 				for read.Next() {
 					stored = append(stored, read.Record().Key...)
@@ -116,8 +116,8 @@ func TestAProducerSplitsWhatIsTooLargeForTheTopic(t *testing.T) {
 			t.Fatal(offsets, err)
 		}
 	}
-	if len(stored) != 100 || !slices.IsSorted(stored) || refused != 3 {
-		t.Errorf("%v, after %d refusals", stored, refused)
+	if len(stored) != 100 || !slices.IsSorted(stored) || rejected != 3 {
+		t.Errorf("%v, after %d refusals", stored, rejected)
 	}
 	producer.Add(&kgo.Record{Value: make([]byte, 1000)}, 0, time.Now())
 	if _, err := producer.Flush(t.Context()); !errors.Is(err, kafka.MessageTooLarge) {

@@ -48,7 +48,7 @@ type lane struct {
 	left    Span    // not looked at
 	waiting []match // in the order of the page
 	at      int64   // timestamp of the record that was read last, times the order
-	border  int64   // of the records that were read: from there to the next one is a gap
+	bound   int64   // of the records that were read: from there to the next one is a gap
 	bytes   int     // of the next read
 	// window is how many offsets are read next, backwards, and offsetBytes how large one was lately.
 	window, offsetBytes int64
@@ -69,9 +69,9 @@ func (s *Search) Page(spans []Span, order Order, limit int) *Pager {
 		if span.Start == span.End {
 			continue
 		}
-		l := &lane{left: span, at: math.MinInt64, border: span.Start, bytes: firstBytes, window: 1}
+		l := &lane{left: span, at: math.MinInt64, bound: span.Start, bytes: firstBytes, window: 1}
 		if order == NewestFirst {
-			l.border = span.End
+			l.bound = span.End
 		}
 		p.all = append(p.all, l)
 	}
@@ -185,16 +185,16 @@ func (p *Pager) fillForwards(ctx context.Context, l *lane) error {
 		return err
 	}
 	if l.left.Start > start { // deleted records are no gap
-		l.border = l.left.Start
+		l.bound = l.left.Start
 	}
 	l.left.Start, err = p.search.walk(&chunk, l.left, func(record *kgo.Record, matches bool) bool {
 		if matches {
 			if len(l.waiting) == p.most {
 				return false
 			}
-			l.waiting = append(l.waiting, p.keep(record, record.Offset-l.border))
+			l.waiting = append(l.waiting, p.keep(record, record.Offset-l.bound))
 		}
-		l.at, l.border = record.Timestamp.UnixMilli(), record.Offset+1
+		l.at, l.bound = record.Timestamp.UnixMilli(), record.Offset+1
 		return true
 	})
 	return err

@@ -120,7 +120,7 @@ func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck boo
 	return err != nil, err
 }
 
-// notStored tells whether an error may go away, and has come before anything was appended. NOT_LEADER_OR_FOLLOWER may
+// notStored reports whether an error may go away, and has come before anything was appended. NOT_LEADER_OR_FOLLOWER may
 // come after.
 func notStored(err error) bool {
 	return err == ErrNoLeader || errors.Is(err, kafka.NotEnoughReplicas) || errors.Is(err, kafka.ThrottlingQuotaExceeded)

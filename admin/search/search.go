@@ -210,19 +210,19 @@ func (s *Search) Each(ctx context.Context, spans []Span, deliver func(Hit) error
 			if err != nil {
 				return left, err
 			}
-			var refused error
+			var rejected error
 			next, err := s.walk(&chunk, *span, func(record *kgo.Record, matches bool) bool {
 				if !matches {
 					return true
 				}
-				if refused = deliver(Hit{Record: record}); refused == nil {
+				if rejected = deliver(Hit{Record: record}); rejected == nil {
 					s.progress.Found++
 				}
-				return refused == nil
+				return rejected == nil
 			})
 			s.progress.Offsets += next - span.Start
 			span.Start = next
-			if err = errors.Join(refused, err); err != nil {
+			if err = errors.Join(rejected, err); err != nil {
 				return left, err
 			}
 		}

@@ -34,23 +34,23 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 	// The ends come first: what arrives while the others are asked for is not part of the search.
 	ends := s.Log.Offsets(ctx, partitions, Latest)
 	starts := s.Log.Offsets(ctx, partitions, Earliest)
-	timed := func(border records.Border) []Listed {
-		if border.Kind != records.AtTimestamp {
+	timed := func(bound records.Bound) []Listed {
+		if bound.Kind != records.AtTimestamp {
 			return ends
 		}
-		return s.Log.Offsets(ctx, partitions, border.Value)
+		return s.Log.Offsets(ctx, partitions, bound.Value)
 	}
 	from, to := timed(wanted.From), timed(wanted.To)
 	var spans []Span
 	var failure error
 	for i, partition := range partitions {
-		borders, err := bordersOf(starts[i], ends[i], from[i], to[i])
+		bounds, err := boundsOf(starts[i], ends[i], from[i], to[i])
 		if err != nil {
 			failure = fmt.Errorf("partition %d: %w", partition, err)
 			s.note("Partition %d was skipped: %v.", partition, err)
 			continue
 		}
-		resolved := wanted.Resolve(borders)
+		resolved := wanted.Resolve(bounds)
 		if resolved.Note != "" {
 			s.note("Partition %d: %s.", partition, resolved.Note)
 		}
@@ -62,10 +62,10 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 	return spans, nil
 }
 
-func bordersOf(start, end, from, to Listed) (records.PartitionBorders, error) {
+func boundsOf(start, end, from, to Listed) (records.PartitionBounds, error) {
 	for _, listed := range [...]Listed{end, start, from, to} {
 		if listed.Err != nil {
-			return records.PartitionBorders{}, listed.Err
+			return records.PartitionBounds{}, listed.Err
 		}
 	}
 	orEnd := func(timed Listed) int64 {
@@ -74,7 +74,7 @@ func bordersOf(start, end, from, to Listed) (records.PartitionBorders, error) {
 		}
 		return timed.Offset
 	}
-	return records.PartitionBorders{
+	return records.PartitionBounds{
 		LogStart: start.Offset, End: max(end.Offset, start.Offset), FromTime: orEnd(from), ToTime: orEnd(to),
 	}, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestF186OnlyAProducerThatAsksForItWaitsForItsQuota(t *testing.T) {
+func TestOnlyAProducerThatAsksForItWaitsForItsQuota(t *testing.T) {
 	errEnded := errors.New("the session has ended")
 	topic := &image.Topic{ID: kafka.UUID{1}, Name: "copy", Partitions: []*image.Partition{{Leader: 1}}}
 	img := image.Empty().WithTopic(topic)

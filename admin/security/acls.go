@@ -48,7 +48,7 @@ func parseACL(shown *view.ACL) (access.ACL, error) {
 	rule.Pattern, errs[2] = access.ParseName(cmp.Or(shown.Pattern, "literal"), upTo(access.Literal, access.Prefixed))
 	rule.Permission, errs[3] = access.ParseName(cmp.Or(shown.Permission, "allow"), upTo(access.Deny, access.Allow))
 	if shown.Principal == "" {
-		return rule, call.Refuse(http.StatusBadRequest, "an ACL needs a principal, such as User:alice")
+		return rule, call.Reject(http.StatusBadRequest, "an ACL needs a principal, such as User:alice")
 	}
 	return rule, cmp.Or(cmp.Or(errs[:]...), rule.Validate())
 }
@@ -147,7 +147,7 @@ func (a *API) check(r *http.Request, c *call.Caller) (shown view.ACLDecision, er
 	}
 	address, err := netip.ParseAddr(query.Get("host"))
 	if host := query.Get("host"); err != nil && host != "" {
-		return shown, call.Refuse(http.StatusBadRequest, "host=%q is not an IP address", host)
+		return shown, call.Reject(http.StatusBadRequest, "host=%q is not an IP address", host)
 	}
 	operations := []access.Operation{asked.Operation}
 	if parts := access.OperationsOn(asked.Resource.Type); asked.Operation == access.All && parts != nil {
@@ -178,7 +178,7 @@ func readACLs(r *http.Request, c *call.Caller) (rules []access.ACL, err error) {
 		return nil, err
 	}
 	if len(asked.ACLs) == 0 {
-		return nil, call.Refuse(http.StatusBadRequest, `the request names no ACL: send {"acls":[…]}`)
+		return nil, call.Reject(http.StatusBadRequest, `the request names no ACL: send {"acls":[…]}`)
 	}
 	rules = make([]access.ACL, len(asked.ACLs))
 	for i := range asked.ACLs {
@@ -240,7 +240,7 @@ func removeACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
 		}
 	}
 	if err == nil && removed == 0 {
-		err = call.Refuse(http.StatusNotFound, "no such ACL: specify it exactly as it is listed")
+		err = call.Reject(http.StatusNotFound, "no such ACL: specify it exactly as it is listed")
 	}
 	if err != nil {
 		return done, err

@@ -50,7 +50,7 @@ func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err erro
 	}
 	var asked view.UserChange
 	if call.Read(r, &asked) != nil || asked.Password == "" { // its error may quote the password
-		return done, call.Refuse(http.StatusBadRequest, `a user is {"password":"…"}, and the password is not empty`)
+		return done, call.Reject(http.StatusBadRequest, `a user is {"password":"…"}, and the password is not empty`)
 	}
 	wanted, name := mechanisms(), r.PathValue("name")
 	if len(asked.Mechanisms) > 0 {
@@ -67,7 +67,7 @@ func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err erro
 	for _, mechanism := range slices.Compact(wanted) { // a request changes a user once
 		credential, salted, err := login.SaltPassword(name, asked.Password, mechanism)
 		if err != nil {
-			return done, call.Refuse(http.StatusBadRequest, "%w", err)
+			return done, call.Reject(http.StatusBadRequest, "%w", err)
 		}
 		request := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 		request.Upsertions = append(request.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
@@ -103,9 +103,9 @@ func (a *API) removeUser(r *http.Request, c *call.Caller) (done view.Done, err e
 	const inSettings = "it is defined in the nodes' sasl.jaas.config: remove it there, and restart them"
 	switch {
 	case len(stored) == 0 && plain:
-		return done, call.Refuse(http.StatusConflict, "user %q cannot be deleted here: "+inSettings, name)
+		return done, call.Reject(http.StatusConflict, "user %q cannot be deleted here: "+inSettings, name)
 	case len(stored) == 0:
-		return done, call.Refuse(http.StatusNotFound, "user %q does not exist", name)
+		return done, call.Reject(http.StatusNotFound, "user %q does not exist", name)
 	}
 	for _, mechanism := range stored {
 		request := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()

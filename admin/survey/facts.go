@@ -24,7 +24,7 @@ type Depth int
 
 // The depths.
 const (
-	Borders Depth = iota // offsets and sizes
+	Bounds  Depth = iota // offsets and sizes
 	Uploads              // reads the metadata of each partition
 	Times                // may read its disk and the bucket
 )

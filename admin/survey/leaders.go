@@ -51,17 +51,17 @@ func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) L
 	return l.askAll(ctx, partitions, true)
 }
 
-// Borders implements metrics.Leaders.
-func (l *Leaders) Borders(partitions []kafka.TopicPartition) map[kafka.TopicPartition]metrics.Borders {
+// Bounds implements metrics.Leaders.
+func (l *Leaders) Bounds(partitions []kafka.TopicPartition) map[kafka.TopicPartition]metrics.Bounds {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
-	borders := map[kafka.TopicPartition]metrics.Borders{}
+	bounds := map[kafka.TopicPartition]metrics.Bounds{}
 	for tp, log := range l.askAll(ctx, partitions, false) {
 		if log.LogStartOffset >= 0 && log.HighWatermark >= 0 {
-			borders[tp] = metrics.Borders{Start: log.LogStartOffset, HighWatermark: log.HighWatermark}
+			bounds[tp] = metrics.Bounds{Start: log.LogStartOffset, HighWatermark: log.HighWatermark}
 		}
 	}
-	return borders
+	return bounds
 }
 
 // Elsewhere implements metrics.Leaders.

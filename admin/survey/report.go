@@ -112,7 +112,7 @@ func systemReason(err error) string {
 func (w *Watch) verified() health.Verified {
 	progress, img, bad := w.Verifier.Progress(), w.Image(), troubles{}
 	for _, finding := range progress.Findings {
-		if _, exists := img.Heading(finding.Topic); exists && finding.Kind != verify.Unknown &&
+		if _, exists := img.TopicInfo(finding.Topic); exists && finding.Kind != verify.Unknown &&
 			finding.Kind != verify.Lost {
 			bad.add(health.Trouble{Name: finding.Topic})
 		}

@@ -11,7 +11,7 @@ import (
 func (w *Watch) tables() (troubled []health.Table) {
 	img := w.Image()
 	for _, s := range w.Tables() {
-		topic, _ := img.Heading(s.Topic)
+		topic, _ := img.TopicInfo(s.Topic)
 		table := health.Table{
 			Topic: s.Topic, Lag: s.Lag, Interval: settings.ExportOf(topic.Configs).Interval, RetentionMs: -1,
 			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],

@@ -203,9 +203,9 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 			}
 		}
 	})
-	borders, waiting, standing := w.borders(unmoved), map[position]time.Time{}, troubles{}
+	bounds, waiting, standing := w.bounds(unmoved), map[position]time.Time{}, troubles{}
 	for _, at := range unmoved {
-		log := borders[at.TopicPartition]
+		log := bounds[at.TopicPartition]
 		unread := log.HighWatermark - max(at.offset, log.Start)
 		if unread <= 1 { // which may be the marker of a transaction
 			continue
@@ -228,18 +228,18 @@ func carry[K comparable](last, next map[K]time.Time, key K, now time.Time) time.
 	return now.Sub(since)
 }
 
-// borders are those of the partitions of some positions, as far as their leaders tell.
-func (w *Watch) borders(positions []position) map[kafka.TopicPartition]metrics.Borders {
-	borders, elsewhere := map[kafka.TopicPartition]metrics.Borders{}, map[kafka.TopicPartition]bool{}
+// bounds are those of the partitions of some positions, as far as their leaders tell.
+func (w *Watch) bounds(positions []position) map[kafka.TopicPartition]metrics.Bounds {
+	bounds, elsewhere := map[kafka.TopicPartition]metrics.Bounds{}, map[kafka.TopicPartition]bool{}
 	for _, at := range positions {
 		if w.Leaders.Elsewhere(at.TopicPartition) {
 			elsewhere[at.TopicPartition] = true
-		} else if start, end, here := w.Replicas.Borders(at.TopicPartition); here {
-			borders[at.TopicPartition] = metrics.Borders{Start: start, HighWatermark: end}
+		} else if start, end, here := w.Replicas.Bounds(at.TopicPartition); here {
+			bounds[at.TopicPartition] = metrics.Bounds{Start: start, HighWatermark: end}
 		}
 	}
-	maps.Copy(borders, w.Leaders.Borders(slices.Collect(maps.Keys(elsewhere))))
-	return borders
+	maps.Copy(bounds, w.Leaders.Bounds(slices.Collect(maps.Keys(elsewhere))))
+	return bounds
 }
 
 // troubles sums up those of partitions by topic or group.

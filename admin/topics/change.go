@@ -48,7 +48,7 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 // notInternal keeps the topics of the coordinators from a slip of the hand.
 func notInternal(name string) error {
 	if kafka.IsInternalTopic(name) {
-		return call.Refuse(http.StatusConflict, "%s: "+internalTopic, name)
+		return call.Reject(http.StatusConflict, "%s: "+internalTopic, name)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func requestedPartitions(r *http.Request, topic *image.Topic) (partitions []int3
 	for _, text := range r.URL.Query()["partition"] {
 		partition, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || partition < 0 || int(partition) >= len(topic.Partitions) {
-			return nil, call.Refuse(http.StatusBadRequest, "topic %s has no partition %q", topic.Name, text)
+			return nil, call.Reject(http.StatusBadRequest, "topic %s has no partition %q", topic.Name, text)
 		}
 		if !named[partition] {
 			named[partition], partitions = true, append(partitions, int32(partition))
@@ -111,17 +111,17 @@ type replicaAnswers map[kafka.BrokerID]map[int32]replicaCompaction
 // cannot start. A follower that cannot start cleans its log later.
 func (c Compaction) compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
 	if settings.IsHeld(topic.Configs) {
-		return call.Refuse(http.StatusConflict, "%w", settings.HeldError(topic.Name))
+		return call.Reject(http.StatusConflict, "%w", settings.HeldError(topic.Name))
 	}
 	for _, begin := range []bool{false, true} {
 		answers := c.ask(ctx, topic, compactionRequest{Partitions: partitions, Begin: begin})
 		for _, partition := range partitions {
 			switch told := answers.ofLeader(topic, partition); {
 			case told.silence != nil:
-				return call.Refuse(http.StatusServiceUnavailable, "partition %d of topic %s: %w", partition, topic.Name,
+				return call.Reject(http.StatusServiceUnavailable, "partition %d of topic %s: %w", partition, topic.Name,
 					told.silence)
 			case told.Refusal != "":
-				return call.Refuse(http.StatusConflict, "%s", told.Refusal)
+				return call.Reject(http.StatusConflict, "%s", told.Refusal)
 			}
 		}
 	}
@@ -136,7 +136,7 @@ func (c Compaction) status(ctx context.Context, topic *image.Topic, partitions [
 	for i, partition := range partitions {
 		told, all := answers.ofLeader(topic, partition), &shown[i]
 		if told.Refusal != "" {
-			return nil, call.Refuse(http.StatusConflict, "%s", told.Refusal)
+			return nil, call.Reject(http.StatusConflict, "%s", told.Refusal)
 		}
 		if *all = told.Status; told.silence != nil {
 			*all = view.PartitionCompaction{Partition: partition, Unknown: told.silence.Error(), LastPassAt: -1}

@@ -23,7 +23,7 @@ type fakeCleaner struct {
 	rpc.Brokers
 	asked   []int32
 	missing int32 // partition that it does not look after, −1 if it does after all
-	refuses error // of a pass
+	rejects error // of a pass
 	silent  bool
 }
 
@@ -38,8 +38,8 @@ func (f *fakeCleaner) CallEach(_ context.Context, _ rpc.Kind, requests map[kafka
 		switch {
 		case request.Topic != "cold" || partition == f.missing:
 			one.Refusal = "set cleanup.policy=compact"
-		case request.Begin && f.refuses != nil:
-			one.Refusal = f.refuses.Error()
+		case request.Begin && f.rejects != nil:
+			one.Refusal = f.rejects.Error()
 		case request.Begin:
 			f.asked = append(f.asked, partition)
 		default:
@@ -90,7 +90,7 @@ func TestCompactionIsAskedForByTopicAndPartition(t *testing.T) {
 		"not compacted":          {http.MethodPost, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"status of the same":     {http.MethodGet, "/hot", fakeCleaner{missing: -1}, 409, "cleanup.policy", nil, nil},
 		"one is not here":        {http.MethodPost, "/cold", fakeCleaner{missing: 1}, 409, "cleanup.policy", nil, nil},
-		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, refuses: switchedOff}, 409, "disabled", nil, nil},
+		"the cleaner refuses":    {http.MethodPost, "/cold", fakeCleaner{missing: -1, rejects: switchedOff}, 409, "disabled", nil, nil},
 		"a leader is silent":     {http.MethodPost, "/cold", fakeCleaner{missing: -1, silent: true}, 503, "", nil, nil},
 		"another method":         {http.MethodDelete, "/cold", fakeCleaner{missing: -1}, 404, "", nil, nil},
 		"without a topic's name": {http.MethodPost, "/", fakeCleaner{missing: -1}, 404, "", nil, nil},

@@ -29,7 +29,7 @@ type row struct {
 func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 	look, fits, internal := a.Cluster.Look(), call.Search(r), r.URL.Query().Get("internal")
 	if internal != "" && internal != "true" && internal != "false" {
-		return view.Topics{}, call.Refuse(http.StatusBadRequest, "internal=%q must be true or false", internal)
+		return view.Topics{}, call.Reject(http.StatusBadRequest, "internal=%q must be true or false", internal)
 	}
 	shown := view.Topics{Topics: []view.TopicRow{}, Create: c.ChangeSome(access.Create, access.Topic)}
 	var topics []*image.Topic
@@ -46,7 +46,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 	}
 	slices.SortFunc(topics, func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
 	groups := look.Offsets(r.Context())
-	rows := rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Borders))
+	rows := rowsOf(c, topics, groups, look.AllLogs(r.Context(), survey.Bounds))
 	rows, page, err := call.List(r, rows, call.Orders[*row]{
 		"name":         call.ByText(func(t *row) string { return t.Name }),
 		"partitions":   call.ByNumber(func(t *row) int { return t.Partitions }),

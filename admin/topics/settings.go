@@ -85,7 +85,7 @@ func (a *API) alterSettings(r *http.Request, c *call.Caller) (shown view.TopicSe
 			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	if len(resource.Configs) == 0 {
-		return shown, call.Refuse(http.StatusBadRequest, `the request names no setting: send {"set":{"retention.ms":"…"}}`)
+		return shown, call.Reject(http.StatusBadRequest, `the request names no setting: send {"set":{"retention.ms":"…"}}`)
 	}
 	response, err := call.Ask[*kmsg.IncrementalAlterConfigsResponse](r.Context(), c, c.Here(), 1,
 		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}})

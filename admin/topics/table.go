@@ -21,7 +21,7 @@ func (a *API) table(r *http.Request, c *call.Caller) (*view.TopicTable, error) {
 	if table := a.tableOf(r.Context(), c, topic); table != nil {
 		return table, nil
 	}
-	return nil, call.Refuse(http.StatusNotFound, "topic %q has no table: set %s", topic.Name, settings.ExportTable)
+	return nil, call.Reject(http.StatusNotFound, "topic %q has no table: set %s", topic.Name, settings.ExportTable)
 }
 
 // tableOf returns nil for a topic without a table.

@@ -100,7 +100,7 @@ func actions(c *call.Caller, topic *view.TopicRow, deletable bool) view.TopicAct
 }
 
 func (a *API) loss(r *http.Request, c *call.Caller) (view.TopicLoss, error) {
-	f, err := a.find(r, c, survey.Borders)
+	f, err := a.find(r, c, survey.Bounds)
 	shown := view.TopicLoss{Summary: f.summary, Readers: []string{}, Silent: f.silent}
 	img := a.Cluster.Image()
 	if topic, found := img.Topic(f.summary.Name); found {

@@ -44,13 +44,13 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 	name := r.PathValue("topic")
 	topic, err := call.FindTopic(img, name)
 	if err != nil && len(deletedNamed(img, name)) > 0 {
-		err = call.Refuse(http.StatusNotFound, "topic %q is deleted: `firn undo topic %s` brings it back", name, name)
+		err = call.Reject(http.StatusNotFound, "topic %q is deleted: `firn undo topic %s` brings it back", name, name)
 	}
 	if err != nil {
 		return undone, err
 	}
 	if len(hidden.Of(topic, a.Metadata.ElapsedMs())) == 0 { // before any setting changes
-		return undone, call.Refuse(http.StatusNotFound, "topic %q has no hidden records: see `firn undo list`", topic.Name)
+		return undone, call.Reject(http.StatusNotFound, "topic %q has no hidden records: see `firn undo list`", topic.Name)
 	}
 	if err := changeSettings(ctx, c, topic.Name, asked.Settings); err != nil {
 		return undone, err
@@ -129,9 +129,9 @@ func (a *API) dropRecords(ctx context.Context, c *call.Caller, topic *image.Topi
 func withStatus(err error) error {
 	switch {
 	case errors.Is(err, hidden.ErrNothingHidden):
-		return call.Refuse(http.StatusNotFound, "%w", err)
+		return call.Reject(http.StatusNotFound, "%w", err)
 	case errors.Is(err, hidden.ErrRetention):
-		return call.Refuse(http.StatusConflict, "%w", err)
+		return call.Reject(http.StatusConflict, "%w", err)
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (a *API) undoTopic(r *http.Request, c *call.Caller) (undone view.UndoneTopi
 	}
 	named := deletedNamed(img, name)
 	if _, exists := img.Topic(name); exists && len(named) == 0 {
-		return undone, call.Refuse(http.StatusNotFound, "topic %q exists, and no deleted topic of that name is kept: "+
+		return undone, call.Reject(http.StatusNotFound, "topic %q exists, and no deleted topic of that name is kept: "+
 			"`firn undo records` brings back removed records; see `firn undo list`", name)
 	}
 	topic, err := choose(name, asked.TopicID, named)
@@ -136,10 +136,10 @@ func (a *API) place(img *image.Image, topic *image.Topic) (placed []command.NewP
 
 func checkName(img *image.Image, name string) error {
 	if kafka.IsInternalTopic(name) {
-		return call.Refuse(http.StatusBadRequest, "%s is the name of an internal topic: choose another with --as", name)
+		return call.Reject(http.StatusBadRequest, "%s is the name of an internal topic: choose another with --as", name)
 	}
 	if _, taken := img.Topic(name); taken {
-		return call.Refuse(http.StatusConflict, "another topic is named %q: bring the deleted one back under another name "+
+		return call.Reject(http.StatusConflict, "another topic is named %q: bring the deleted one back under another name "+
 			"with --as, or delete the other topic first", name)
 	}
 	return img.CheckNewTopicName(name)
@@ -152,7 +152,7 @@ func (a *API) awaitUploads(ctx context.Context, topic *image.Topic) (*image.Imag
 		deleted, found := img.Deleted(topic.ID)
 		switch {
 		case !found:
-			return nil, nil, call.Refuse(http.StatusNotFound, "topic %q was brought back or dropped in the meantime", topic.Name)
+			return nil, nil, call.Reject(http.StatusNotFound, "topic %q was brought back or dropped in the meantime", topic.Name)
 		case !deleted.Pending() || time.Now().After(deadline):
 			return img, deleted, nil
 		}
@@ -166,7 +166,7 @@ func stillUploading(topic *view.DeletedTopic) error {
 	pending := slices.DeleteFunc(slices.Clone(topic.Partitions), func(p view.DeletedPartition) bool {
 		return p.State != view.UndoUploading
 	})
-	return call.Refuse(http.StatusConflict, "the bucket still lacks the last records of %d of the %d partitions of topic "+
+	return call.Reject(http.StatusConflict, "the bucket still lacks the last records of %d of the %d partitions of topic "+
 		"%q, such as those of partition %d from offset %d on, which brokers %v have: check that one of them runs and "+
 		"reaches the bucket, and try again; --accept-loss brings the topic back without those records",
 		len(pending), len(topic.Partitions), topic.Topic, pending[0].Partition, pending[0].End, pending[0].Brokers)

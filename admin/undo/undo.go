@@ -56,7 +56,7 @@ func (a *API) Routes() []call.Route {
 
 func checkLevel(img *image.Image) error {
 	if err := command.NeedLevel("undo", command.Level3, img.FeatureLevel(command.Feature)); err != nil {
-		return call.Refuse(http.StatusConflict, "%s", strings.TrimSuffix(err.Error(), ": "+kafka.UnsupportedVersion.Error()))
+		return call.Reject(http.StatusConflict, "%s", strings.TrimSuffix(err.Error(), ": "+kafka.UnsupportedVersion.Error()))
 	}
 	return nil
 }
@@ -119,13 +119,13 @@ func choose(name, id string, topics []*image.Topic) (*image.Topic, error) {
 	}
 	switch {
 	case len(topics) == 0:
-		return nil, call.Refuse(http.StatusNotFound, "nothing of topic %q is kept for undo: only tiered topics are, and "+
+		return nil, call.Reject(http.StatusNotFound, "nothing of topic %q is kept for undo: only tiered topics are, and "+
 			"only for a limited time; see `firn undo list`", name)
 	case id != "":
-		return nil, call.Refuse(http.StatusNotFound, "no topic %q with id %s is kept for undo: use one of %s", name, id,
+		return nil, call.Reject(http.StatusNotFound, "no topic %q with id %s is kept for undo: use one of %s", name, id,
 			strings.Join(ids, ", "))
 	}
-	return nil, call.Refuse(http.StatusConflict, "%d topics are named %q: choose one with --id, from %s; see `firn undo "+
+	return nil, call.Reject(http.StatusConflict, "%d topics are named %q: choose one with --id, from %s; see `firn undo "+
 		"list`", len(topics), name, strings.Join(ids, ", "))
 }
 

@@ -42,7 +42,7 @@ func Routes(img func() *image.Image, location string, open Opener) []call.Route 
 	)
 	c := &catalog{image: img, location: location, open: open, requests: limit.NewGate(maxRequests)}
 	readOnly := withErrors(func(http.ResponseWriter, *http.Request, *call.Caller) error {
-		return call.Refuse(http.StatusForbidden, "this catalog is read-only: the cluster writes its tables from the topics "+
+		return call.Reject(http.StatusForbidden, "this catalog is read-only: the cluster writes its tables from the topics "+
 			"that have firn.export.table")
 	})
 	return []call.Route{

@@ -84,7 +84,7 @@ func (r *request) tables(namespace string, limit int) (identifiers []document, _
 func (r *request) topicOf(namespace, name string) (string, error) {
 	if r.topics == nil {
 		r.topics = map[string]string{}
-		for topic := range r.image.Headings() {
+		for topic := range r.image.TopicInfos() {
 			table := settings.ExportOf(topic.Configs).Table
 			if _, contested := r.topics[table]; contested {
 				r.topics[table] = ""

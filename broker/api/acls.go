@@ -28,7 +28,7 @@ func (h *Handlers) describeACLs(_ context.Context, req *wire.Request) wire.Reply
 		return malformed(err)
 	}
 	if h.caller(req).unchecked() {
-		return refused(req, request, errNoAuthorizer)
+		return rejected(req, request, errNoAuthorizer)
 	}
 	filter := aclFilter(&kmsg.DeleteACLsRequestFilter{
 		ResourceType: request.ResourceType, ResourceName: request.ResourceName,
@@ -36,7 +36,7 @@ func (h *Handlers) describeACLs(_ context.Context, req *wire.Request) wire.Reply
 		Operation: request.Operation, PermissionType: request.PermissionType,
 	})
 	if err := filter.Validate(); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	h.catchUp(req.Conn)
 	resp := kmsg.NewPtrDescribeACLsResponse()
@@ -75,7 +75,7 @@ func (h *Handlers) createACLs(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	c := h.caller(req)
 	if c.unchecked() {
-		return refused(req, request, errNoAuthorizer)
+		return rejected(req, request, errNoAuthorizer)
 	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
@@ -115,21 +115,21 @@ func (h *Handlers) deleteACLs(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	c := h.caller(req)
 	if c.unchecked() {
-		return refused(req, request, errNoAuthorizer)
+		return rejected(req, request, errNoAuthorizer)
 	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		// A controller that was elected a moment ago may not have applied the ACL that is to go.
 		if err := h.options.Metadata.CatchUp(ctx); err != nil {
-			return refusal(request, commitError(err))
+			return rejection(request, commitError(err))
 		}
 		resp, matched, err := matchACLs(h.options.Metadata.Image(), request.Filters)
 		if err == nil {
 			err = h.alterACLs(ctx, c.who, command.AlterACLs{Remove: matched})
 		}
 		if err != nil {
-			return refusal(request, err)
+			return rejection(request, err)
 		}
 		return resp
 	})

@@ -20,7 +20,7 @@ func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Re
 		return malformed(err)
 	}
 	if err := h.caller(req).needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	answer := func(outcomes []txn.Outcome) kmsg.Response {
 		resp := kmsg.NewPtrAddOffsetsToTxnResponse()

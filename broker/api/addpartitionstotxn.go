@@ -29,7 +29,7 @@ func (h *Handlers) addPartitionsToTxn(_ context.Context, req *wire.Request) wire
 		transactions = []kmsg.AddPartitionsToTxnRequestTransaction{oneTransaction(request)}
 	} else {
 		if err := client.need(access.ClusterAction, acl.Cluster()); err != nil {
-			return refused(req, request, err)
+			return rejected(req, request, err)
 		}
 		client = caller{} // the broker that asks has authorized it
 	}
@@ -111,7 +111,7 @@ func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 	img, good, linked := h.options.Metadata.Image(), true, false
 	for i, tp := range c.partitions {
-		topic, exists := img.Heading(tp.Topic)
+		topic, exists := img.TopicInfo(tp.Topic)
 		switch {
 		case c.version < addPartitionsManyFrom && kafka.IsInternalTopic(tp.Topic),
 			client.need(access.Write, acl.Topic(tp.Topic)) != nil:

@@ -45,7 +45,7 @@ func (h *Handlers) admit(ctx context.Context, req *wire.Request, budget *memory.
 	if err != nil {
 		reply := rejectWhole(req, err)
 		cost = rejectionPrice().of(size, len(req.Body))
-		if reply.Close == nil || cost > limit || size.Dense || refuseEntries(kmsg.RequestForKey(req.Key), err) == nil {
+		if reply.Close == nil || cost > limit || size.Dense || entryRejections(kmsg.RequestForKey(req.Key), err) == nil {
 			return reply
 		}
 		handle = rejectEntries(err)
@@ -99,7 +99,7 @@ func pollWait(req *wire.Request, maxWaitMs int32) time.Duration {
 func rejectWhole(req *wire.Request, err error) wire.Reply {
 	request := kmsg.RequestForKey(req.Key)
 	request.SetVersion(req.Version)
-	if failure := refuseWhole(request, err); failure != nil &&
+	if failure := wholeRejection(request, err); failure != nil &&
 		!bytes.Equal(failure.AppendTo(nil), request.ResponseKind().AppendTo(nil)) {
 		return now(req, failure)
 	}
@@ -113,6 +113,6 @@ func rejectEntries(reason error) route {
 		if err != nil {
 			return malformed(err)
 		}
-		return refused(req, request, reason)
+		return rejected(req, request, reason)
 	}
 }

@@ -69,7 +69,7 @@ func (h *Handlers) gated(routes map[int16]route) map[int16]route {
 			if err != nil {
 				return malformed(err)
 			}
-			return refused(req, request, tooLow)
+			return rejected(req, request, tooLow)
 		}
 	}
 	return routes

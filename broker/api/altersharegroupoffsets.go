@@ -24,7 +24,7 @@ func (h *Handlers) alterShareGroupOffsets(_ context.Context, req *wire.Request) 
 	}
 	c, group := h.caller(req), h.groupNamed(request.GroupID)
 	if err := c.need(access.Read, acl.Group(group)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	h.catchUp(req.Conn) // an outdated leader epoch would move the offset back to where that epoch ended
 	img, response := h.options.Metadata.Image(), kmsg.NewPtrAlterShareGroupOffsetsResponse()
@@ -56,7 +56,7 @@ func readableTopic(c caller, img *image.Image, name string) (kafka.TopicID, erro
 	if err := c.need(access.Read, acl.Topic(name)); err != nil {
 		return kafka.TopicID{}, err
 	}
-	topic, found := img.Heading(name)
+	topic, found := img.TopicInfo(name)
 	if !found {
 		return kafka.TopicID{}, kafka.UnknownTopicOrPartition
 	}

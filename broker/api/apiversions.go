@@ -106,7 +106,7 @@ func (h *Handlers) tellFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 }
 
-// isSoftwareName tells whether a client may call itself or its version so (KIP-511): ASCII letters and digits, and
+// isSoftwareName reports whether a client may call itself or its version so (KIP-511): ASCII letters and digits, and
 // between them also '-' and '.'.
 func isSoftwareName(name string) bool {
 	for i := range len(name) {

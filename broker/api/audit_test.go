@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 )
 
-func TestF190ChangesOfTopicsAreAudited(t *testing.T) {
+func TestChangesOfTopicsAreAudited(t *testing.T) {
 	n := newTestNode(t, nil)
 	lines, alice := n.secure("ALLOW alice ALL TOPIC t", "ALLOW alice ALTER CLUSTER"), n.as("alice")
 	create := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}}

@@ -147,7 +147,7 @@ func (c caller) needAbsent(op access.Operation, name string, id kafka.TopicID, a
 		return absent
 	}
 	if !id.IsZero() {
-		topic, found := c.metadata.Image().HeadingByID(id)
+		topic, found := c.metadata.Image().TopicInfoByID(id)
 		if !found {
 			return absent
 		}

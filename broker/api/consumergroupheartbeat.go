@@ -19,11 +19,11 @@ func (h *Handlers) consumerGroupHeartbeat(_ context.Context, req *wire.Request) 
 	}
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.Group)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	for _, topic := range request.SubscribedTopicNames {
 		if err := c.need(access.Describe, acl.Topic(topic)); err != nil {
-			return refused(req, request, err)
+			return rejected(req, request, err)
 		}
 	}
 	return await(req, h.options.Groups.ConsumerHeartbeat(request, h.clientOf(req)))

@@ -70,10 +70,10 @@ func (h *Handlers) addPartitions(ctx context.Context, who audit.Who, asked *kmsg
 		return false, err
 	}
 	if topic.Linked() {
-		return false, image.LinkedError(topic.Heading(), kafka.PolicyViolation)
+		return false, image.LinkedError(topic.TopicInfo(), kafka.PolicyViolation)
 	}
 	if topic.Attached() {
-		return false, image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+		return false, image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
 	}
 	partitions, err := h.placeMore(img, topic, asked)
 	if err != nil || validateOnly {

@@ -20,7 +20,7 @@ func (h *Handlers) deleteShareGroupOffsets(_ context.Context, req *wire.Request)
 	}
 	c, who, group := h.caller(req), whoOf(req.Conn), h.groupNamed(request.GroupID)
 	if err := c.need(access.Delete, acl.Group(group)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	topics := make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(request.Topics))
 	for i, asked := range request.Topics {

@@ -28,7 +28,7 @@ type Quorum interface {
 	AddVoter(ctx context.Context, id kafka.BrokerID, address string, patience time.Duration) error
 	// RemoveVoter takes a node's vote away. The directory is that of its metadata.
 	RemoveVoter(ctx context.Context, id kafka.BrokerID, directory kafka.UUID) error
-	// CheckLevel tells whether the other nodes that run, and all that are no brokers, know a level of a feature.
+	// CheckLevel reports whether the other nodes that run, and all that are no brokers, know a level of a feature.
 	CheckLevel(name string, level int16) error
 }
 

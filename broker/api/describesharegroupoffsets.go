@@ -90,7 +90,7 @@ func (h *Handlers) describeShareTopics(c caller, stored *shareOffsets,
 		partitions := make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(one.Partitions))
 		topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: one.Topic, Partitions: partitions}
 		denied := c.need(access.Describe, acl.Topic(one.Topic))
-		if found, _ := h.options.Metadata.Image().Heading(one.Topic); denied == nil {
+		if found, _ := h.options.Metadata.Image().TopicInfo(one.Topic); denied == nil {
 			topic.TopicID = found.ID
 		}
 		for i, number := range one.Partitions {
@@ -117,7 +117,7 @@ func (h *Handlers) computeShareLags(ctx context.Context, lags shareLags) {
 	for tp := range lags {
 		if p, found := h.options.Metadata.Image().Partition(tp); !found || p.Leader != h.options.BrokerID {
 			elsewhere = append(elsewhere, tp)
-		} else if logStart, highWatermark, ok := h.options.Replicas.Borders(tp); ok {
+		} else if logStart, highWatermark, ok := h.options.Replicas.Bounds(tp); ok {
 			compute(tp, logStart, highWatermark)
 		}
 	}

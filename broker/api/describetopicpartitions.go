@@ -32,12 +32,12 @@ func (h *Handlers) describeTopicPartitions(_ context.Context, req *wire.Request)
 	if cursorFits(request) {
 		page.describe(request)
 	} else {
-		page.refuse(request)
+		page.reject(request)
 	}
 	return now(req, page.response)
 }
 
-// cursorFits tells whether the cursor, if there is one, lies where this request asks.
+// cursorFits reports whether the cursor, if there is one, lies where this request asks.
 func cursorFits(request *kmsg.DescribeTopicPartitionsRequest) bool {
 	cursor := request.Cursor
 	if cursor == nil {
@@ -88,8 +88,8 @@ func (p *describedPage) describe(request *kmsg.DescribeTopicPartitionsRequest) {
 	}
 }
 
-// refuse answers a request whose cursor does not fit: the error can only be told by topic.
-func (p *describedPage) refuse(request *kmsg.DescribeTopicPartitionsRequest) {
+// reject answers a request whose cursor does not fit: the error can only be told by topic.
+func (p *describedPage) reject(request *kmsg.DescribeTopicPartitionsRequest) {
 	for i := range request.Topics {
 		answer := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		answer.Topic, answer.ErrorCode = &request.Topics[i].Topic, int16(kafka.InvalidRequest)
@@ -98,7 +98,7 @@ func (p *describedPage) refuse(request *kmsg.DescribeTopicPartitionsRequest) {
 	}
 }
 
-// topic adds a topic from one of its partitions on, and tells whether the page has room for more.
+// topic adds a topic from one of its partitions on, and reports whether the page has room for more.
 func (p *describedPage) topic(name string, first int32) (more bool) {
 	if p.left == 0 {
 		p.stopAt(name, first)

@@ -89,12 +89,12 @@ func allPartitions(img *image.Image) (topics []kmsg.ElectLeadersRequestTopic) {
 	return topics
 }
 
-// possible tells whether a partition needs an election, and can have one if somebody can lead.
+// possible reports whether a partition needs an election, and can have one if somebody can lead.
 func possible(err error) bool {
 	return errors.Is(err, kafka.EligibleLeadersNotAvailable) || errors.Is(err, kafka.PreferredLeaderNotAvailable)
 }
 
-// elected tells whether a partition has the leader that it was to get, which it had not before.
+// elected reports whether a partition has the leader that it was to get, which it had not before.
 func elected(after *image.Image, tp kafka.TopicPartition, before error) bool {
 	partition, found := after.Partition(tp)
 	switch {

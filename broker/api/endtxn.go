@@ -22,7 +22,7 @@ func (h *Handlers) endTxn(_ context.Context, req *wire.Request) wire.Reply {
 		return malformed(err)
 	}
 	if err := h.caller(req).need(access.Write, acl.TransactionalID(request.TransactionalID)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	version := classicTransactions
 	if req.Version >= endTxnBumpsFrom {

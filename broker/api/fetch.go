@@ -160,8 +160,8 @@ func (c *fetchCall) resolve() *replica.Session {
 }
 
 // resolveSession looks up the partitions of a session anew as long as they are not there: a topic may have been deleted
-// and created again while the session lived. It tells whether one is missing for the first time, since one that is gone
-// must not hold up each fetch of the others.
+// and created again while the session lived. It reports whether one is missing for the first time, since one that is
+// gone must not hold up each fetch of the others.
 func (c *fetchCall) resolveSession() (missing bool) {
 	c.session.lock()
 	defer c.session.mu.Unlock()
@@ -183,7 +183,7 @@ func (c *fetchCall) look(wanted *fetchPartition) (*replica.Partition, error) {
 	return c.handlers.options.Replicas.Partition(wanted.topicPartition())
 }
 
-// byID tells whether the request names topics by id (v13 and later).
+// byID reports whether the request names topics by id (v13 and later).
 func (c *fetchCall) byID() bool { return c.version >= fetchTopicIDsFrom }
 
 const fetchTopicIDsFrom = 13
@@ -318,7 +318,7 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 	return answer
 }
 
-// unknown tells whether an error says that the client has no such partition: its answer is not one of a log, and not
+// unknown reports whether an error says that the client has no such partition: its answer is not one of a log, and not
 // null where that of a log would be.
 func unknown(code kafka.Errno) bool {
 	return code == kafka.UnknownTopicOrPartition || code == kafka.UnknownTopicID || code == kafka.TopicAuthorizationFailed

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-func TestF187AWaitingFetchIsAuthorizedAgain(t *testing.T) {
+func TestAWaitingFetchIsAuthorizedAgain(t *testing.T) {
 	const rule = "ALLOW alice READ TOPIC a"
 	for _, epoch := range []int32{sessionEpochFinal, sessionEpochInitial} {
 		synctest.Test(t, func(t *testing.T) {

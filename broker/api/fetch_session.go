@@ -121,7 +121,7 @@ func (s *fetchSession) unlock() {
 	}
 }
 
-// changed tells whether the answer has to carry the partition, and remembers what it says. Errors are always carried,
+// changed reports whether the answer has to carry the partition, and remembers what it says. Errors are always carried,
 // and again when they are over. The caller holds the lock.
 func (s *fetchSession) changed(entry *sessionEntry, result *replica.FetchResult) bool {
 	if s == nil {

@@ -91,7 +91,7 @@ func TestACoordinatorIsFoundInEveryVersion(t *testing.T) {
 // Nobody but the coordinators says what is in their topics, and how many partitions they have.
 func TestClientsLeaveInternalTopicsAlone(t *testing.T) {
 	n := newTestNode(t, nil)
-	refused := func(what string, code int16) {
+	rejected := func(what string, code int16) {
 		t.Helper()
 		if kafka.Errno(code) != kafka.InvalidTopic {
 			t.Errorf("%s: %v", what, kafka.Errno(code))
@@ -104,7 +104,7 @@ func TestClientsLeaveInternalTopicsAlone(t *testing.T) {
 		create.Topics = append(create.Topics, topic)
 	}
 	for _, topic := range ask[*kmsg.CreateTopicsResponse](n, create, 7).Topics {
-		refused("create "+topic.Topic, topic.ErrorCode)
+		rejected("create "+topic.Topic, topic.ErrorCode)
 	}
 	ask[*kmsg.FindCoordinatorResponse](n, coordinatorOf(0, "a"), 6)
 	name := kafka.GroupMetadataTopic
@@ -114,23 +114,23 @@ func TestClientsLeaveInternalTopicsAlone(t *testing.T) {
 	byName, byID := kmsg.NewDeleteTopicsRequestTopic(), kmsg.NewDeleteTopicsRequestTopic()
 	byName.Topic, byID.TopicID = &name, topic.ID
 	remove.Topics = append(remove.Topics, byName)
-	refused("delete", ask[*kmsg.DeleteTopicsResponse](n, remove, 6).Topics[0].ErrorCode)
+	rejected("delete", ask[*kmsg.DeleteTopicsResponse](n, remove, 6).Topics[0].ErrorCode)
 	remove.Topics = []kmsg.DeleteTopicsRequestTopic{byID}
-	refused("delete by id", ask[*kmsg.DeleteTopicsResponse](n, remove, 6).Topics[0].ErrorCode)
+	rejected("delete by id", ask[*kmsg.DeleteTopicsResponse](n, remove, 6).Topics[0].ErrorCode)
 
 	more := kmsg.NewPtrCreatePartitionsRequest()
 	more.Topics = append(more.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 60})
-	refused("add partitions", ask[*kmsg.CreatePartitionsResponse](n, more, 3).Topics[0].ErrorCode)
+	rejected("add partitions", ask[*kmsg.CreatePartitionsResponse](n, more, 3).Topics[0].ErrorCode)
 
 	cut := kmsg.NewPtrDeleteRecordsRequest()
 	cut.Topics = append(cut.Topics, kmsg.DeleteRecordsRequestTopic{
 		Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{}},
 	})
-	refused("delete records", ask[*kmsg.DeleteRecordsResponse](n, cut, 2).Topics[0].Partitions[0].ErrorCode)
+	rejected("delete records", ask[*kmsg.DeleteRecordsResponse](n, cut, 2).Topics[0].Partitions[0].ErrorCode)
 
 	for _, acks := range []int16{1, -1} {
 		produced := ask[*kmsg.ProduceResponse](n, produceRequest(name, topic.ID, 0, acks, batch("a")), 13)
-		refused("produce", produced.Topics[0].Partitions[0].ErrorCode)
+		rejected("produce", produced.Topics[0].Partitions[0].ErrorCode)
 	}
 	if again := n.topic(name); !slices.Equal(again.Partitions[0].Replicas, topic.Partitions[0].Replicas) ||
 		len(again.Partitions) != 5 {

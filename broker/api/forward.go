@@ -58,13 +58,13 @@ func (h *Handlers) atController(handle route) route {
 	}
 }
 
-// staysHere tells whether this broker answers a request that is of an API for the controller.
+// staysHere reports whether this broker answers a request that is of an API for the controller.
 func (h *Handlers) staysHere(req *wire.Request) bool {
 	aboutACLs := req.Key == wire.KeyCreateACLs || req.Key == wire.KeyDeleteACLs
 	return aboutACLs && h.options.Authorizer == nil || aboutBroker(req)
 }
 
-// aboutBroker tells whether a request changes the settings of one broker. That one judges the change: it alone knows
+// aboutBroker reports whether a request changes the settings of one broker. That one judges the change: it alone knows
 // the settings that it was started with.
 func aboutBroker(req *wire.Request) bool {
 	const broker = kmsg.ConfigResourceTypeBroker

@@ -156,12 +156,12 @@ func (n *named) lookForGroups(request kmsg.Request) {
 }
 
 // topic looks for a topic by its name or, if that is nil, by its id. One that is not here has no partitions.
-func (n *named) topic(name *string, id kafka.TopicID) image.Heading {
-	var topic image.Heading
+func (n *named) topic(name *string, id kafka.TopicID) image.TopicInfo {
+	var topic image.TopicInfo
 	var found bool
 	if name == nil {
-		topic, found = n.image.HeadingByID(id)
-	} else if topic, found = n.image.Heading(*name); !found {
+		topic, found = n.image.TopicInfoByID(id)
+	} else if topic, found = n.image.TopicInfo(*name); !found {
 		found = image.CheckTopicName(*name) != nil // nowhere can there be one
 	}
 	n.missing = n.missing || !found

@@ -64,7 +64,7 @@ func ownTimeout(request *kmsg.ListOffsetsRequest) (timeout time.Duration, set bo
 	return time.Duration(request.TimeoutMillis) * time.Millisecond, request.Version >= 10 && request.TimeoutMillis > 0
 }
 
-// reachesToTheEnd tells whether the newest record may be the answer.
+// reachesToTheEnd reports whether the newest record may be the answer.
 func reachesToTheEnd(timestamp int64) bool {
 	return timestamp >= 0 || timestamp == replica.TimestampLatest || timestamp == replica.TimestampMax
 }

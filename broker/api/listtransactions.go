@@ -27,7 +27,7 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 	c := h.caller(req)
 	if journals := wire.InquiredJournals(request); len(journals) > 0 { // another broker asks
 		if err := c.need(access.ClusterAction, acl.Cluster()); err != nil {
-			return refused(req, request, err)
+			return rejected(req, request, err)
 		}
 		return later(req, func(ctx context.Context) kmsg.Response {
 			return wire.AnswerInquiry(h.options.Transactions.Inquire(ctx, journals, request.ProducerIDFilters))

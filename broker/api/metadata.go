@@ -23,7 +23,7 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 		return malformed(err)
 	}
 	if namesIDsTooEarly(request) {
-		return now(req, refusedMetadata(request))
+		return now(req, rejectedMetadata(request))
 	}
 	c, conn, failed := h.caller(req), req.Conn, map[string]int16{}
 	missing := h.missingTopics(c, request, failed)
@@ -96,7 +96,7 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 // markSources adds their source to attached topics, and their link to linked ones.
 func markSources(img *image.Image, topics []kmsg.MetadataResponseTopic) {
 	for i := range topics {
-		topic, _ := img.HeadingByID(topics[i].TopicID)
+		topic, _ := img.TopicInfoByID(topics[i].TopicID)
 		if attachment, found := img.Attachment(topic.Source); found && topics[i].ErrorCode == 0 {
 			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
 		}
@@ -135,7 +135,7 @@ func (h *Handlers) askedTopics(c caller, img *image.Image, request *kmsg.Metadat
 // metadataByIDFrom is the version from which on topics may be asked for by id; the field is there since v10.
 const metadataByIDFrom = 12
 
-// namesIDsTooEarly tells whether a request asks by id in a version that only has room for it.
+// namesIDsTooEarly reports whether a request asks by id in a version that only has room for it.
 func namesIDsTooEarly(request *kmsg.MetadataRequest) bool {
 	return request.Version < metadataByIDFrom &&
 		slices.ContainsFunc(request.Topics, func(asked kmsg.MetadataRequestTopic) bool {
@@ -143,8 +143,8 @@ func namesIDsTooEarly(request *kmsg.MetadataRequest) bool {
 		})
 }
 
-// refusedMetadata is the answer to a request that cannot be served: there is no field for an error of the whole.
-func refusedMetadata(request *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+// rejectedMetadata is the answer to a request that cannot be served: there is no field for an error of the whole.
+func rejectedMetadata(request *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.ControllerID = int32(kafka.NoBroker)
 	resp.AuthorizedOperations = authorizedOperationsUnknown

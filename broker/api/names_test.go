@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-func TestF173AListedNameLeadsBackToItsGroup(t *testing.T) {
+func TestAListedNameLeadsBackToItsGroup(t *testing.T) {
 	for _, name := range []string{"café", "caf\xe9", "caf\xe9\xa0bar"} {
 		listed := listedName(name)
 		found := firstThatReads(listed, func(visit func(string)) error { visit(name); return nil })
@@ -20,7 +20,7 @@ func TestF173AListedNameLeadsBackToItsGroup(t *testing.T) {
 	}
 }
 
-func TestF173ALongListedNameFitsIntoAResponse(t *testing.T) {
+func TestALongListedNameFitsIntoAResponse(t *testing.T) {
 	name := strings.Repeat("\xe9", 11_000)
 	sent := kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: listedName(name)}, {Group: "other"}}}
 	var got kmsg.ListGroupsResponse

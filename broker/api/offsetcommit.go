@@ -31,7 +31,7 @@ func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply
 	}
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.Group)); err != nil {
-		return now(req, group.CommitRefused(request, kafka.CodeOf(err)))
+		return now(req, group.CommitRejected(request, kafka.CodeOf(err)))
 	}
 	known, whole := h.splitCommit(c, request)
 	if !slices.ContainsFunc(known.Topics, hasCommits) {
@@ -52,7 +52,7 @@ func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 	request.Topics = slices.DeleteFunc(request.Topics, func(topic kmsg.OffsetCommitRequestTopic) bool {
 		return !hasCommits(topic)
 	})
-	known, whole = new(kmsg.OffsetCommitRequest), group.CommitRefused(request, kafka.None)
+	known, whole = new(kmsg.OffsetCommitRequest), group.CommitRejected(request, kafka.None)
 	*known = *request
 	known.Topics = nil
 	for i := range request.Topics {
@@ -80,16 +80,16 @@ func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 func hasCommits(topic kmsg.OffsetCommitRequestTopic) bool { return len(topic.Partitions) > 0 }
 
 // commitTopic finds the topic of a commit and fills in what the request does not say: its name or its id.
-func commitTopic(img *image.Image, name *string, id *kafka.TopicID, byID bool) (image.Heading, error) {
+func commitTopic(img *image.Image, name *string, id *kafka.TopicID, byID bool) (image.TopicInfo, error) {
 	if byID {
-		topic, ok := img.HeadingByID(*id)
+		topic, ok := img.TopicInfoByID(*id)
 		if !ok {
 			return topic, kafka.UnknownTopicID
 		}
 		*name = topic.Name
 		return topic, nil
 	}
-	topic, ok := img.Heading(*name)
+	topic, ok := img.TopicInfo(*name)
 	if !ok {
 		return topic, kafka.UnknownTopicOrPartition
 	}

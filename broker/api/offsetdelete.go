@@ -25,10 +25,10 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 	known.Group, known.Topics = h.groupNamed(request.Group), nil
 	c := h.caller(req)
 	if err := c.need(access.Delete, acl.Group(known.Group)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	for _, topic := range request.Topics {
-		found, ok := img.Heading(topic.Topic)
+		found, ok := img.TopicInfo(topic.Topic)
 		code := kafka.UnknownTopicOrPartition
 		if err := c.need(access.Read, acl.Topic(topic.Topic)); err != nil {
 			ok, code = false, kafka.CodeOf(err)

@@ -50,12 +50,12 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 		asked, unknown = append(asked, one), append(unknown, nil)
 		one.Group = h.groupNamed(one.Group)
 		if err := cmp.Or(c.need(access.Describe, acl.Group(one.Group)), answers.full()); err != nil {
-			answers.add(kept(group.FetchRefused(one.Group, kafka.CodeOf(err))))
+			answers.add(kept(group.FetchRejected(one.Group, kafka.CodeOf(err))))
 			continue
 		}
 		unknown[len(unknown)-1] = resolveFetched(c, img, &one, request.Version >= offsetTopicIDsFrom)
 		if stale && one.Topics != nil && mayLackTopics(img, &one) || awaitsSource(img, &one) {
-			answers.add(kept(group.FetchRefused(one.Group, kafka.CoordinatorLoadInProgress)))
+			answers.add(kept(group.FetchRejected(one.Group, kafka.CoordinatorLoadInProgress)))
 			continue
 		}
 		answers.add(h.options.Groups.Fetch(&one, request.RequireStable))
@@ -114,9 +114,9 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 		return len(img.Attachments())+len(img.Links()) > 0
 	}
 	return slices.ContainsFunc(asked.Topics, func(topic kmsg.OffsetFetchRequestGroupTopic) bool {
-		_, found := img.Heading(topic.Topic)
+		_, found := img.TopicInfo(topic.Topic)
 		if id := kafka.TopicID(topic.TopicID); !id.IsZero() {
-			_, found = img.HeadingByID(id)
+			_, found = img.TopicInfoByID(id)
 		}
 		return !found
 	})
@@ -126,7 +126,7 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 // restore. The group may have offsets in that checkpoint.
 func awaitsSource(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	return len(img.Attachments()) > 0 && slices.ContainsFunc(asked.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-		topic, _ := img.Heading(t.Topic)
+		topic, _ := img.TopicInfo(t.Topic)
 		first, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID})
 		return found && topic.Attached() && first.Tier == nil
 	})
@@ -158,13 +158,13 @@ func resolveFetched(c caller, img *image.Image, asked *kmsg.OffsetFetchRequestGr
 	known, unknown := asked.Topics[:0:0], []kmsg.OffsetFetchResponseGroupTopic(nil)
 	for _, topic := range asked.Topics {
 		if byID {
-			found, ok := img.HeadingByID(topic.TopicID)
+			found, ok := img.TopicInfoByID(topic.TopicID)
 			if !ok {
 				unknown = append(unknown, notFetched(topic, kafka.UnknownTopicID))
 				continue
 			}
 			topic.Topic = found.Name
-		} else if found, ok := img.Heading(topic.Topic); ok {
+		} else if found, ok := img.TopicInfo(topic.Topic); ok {
 			topic.TopicID = found.ID
 		}
 		if err := c.need(access.Describe, acl.Topic(topic.Topic)); err != nil {
@@ -195,7 +195,7 @@ func notFetched(asked kmsg.OffsetFetchRequestGroupTopic, code kafka.Errno) kmsg.
 func fetchedIDs(img *image.Image, topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	kept := topics[:0]
 	for _, topic := range topics {
-		if found, ok := img.Heading(topic.Topic); ok {
+		if found, ok := img.TopicInfo(topic.Topic); ok {
 			topic.TopicID = found.ID
 			kept = append(kept, topic)
 		}

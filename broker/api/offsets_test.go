@@ -268,8 +268,8 @@ func TestFE10DeleteRecordsInsideABatch(t *testing.T) {
 	n.deleteRecords("a", 6, 6, 0) // an offset that was appended just before
 }
 
-// TestF7DeleteRecordsIsRefusedWhereATopicIsOnlyCompacted, and nowhere else.
-func TestF7DeleteRecordsIsRefusedWhereATopicIsOnlyCompacted(t *testing.T) {
+// TestDeleteRecordsIsRefusedWhereATopicIsOnlyCompacted, and nowhere else.
+func TestDeleteRecordsIsRefusedWhereATopicIsOnlyCompacted(t *testing.T) {
 	n := newTestNode(t, nil)
 	for name, policy := range map[string]string{"none": "", "delete": "delete", "both": "compact,delete"} {
 		n.createTopic(name, 1, "cleanup.policy", policy)

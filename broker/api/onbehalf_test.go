@@ -42,7 +42,7 @@ func TestOnlyAProduceGoesToAnotherBrokerOnce(t *testing.T) {
 	}
 }
 
-func TestF186AnHTTPProducerThatDoesNotWaitIsRejectedBeforeTheAppend(t *testing.T) {
+func TestAnHTTPProducerThatDoesNotWaitIsRejectedBeforeTheAppend(t *testing.T) {
 	withQuotas(t, func(t *testing.T, n *testNode) {
 		id := n.createTopic("a", 1)
 		n.setQuota("user=alice", "producer_byte_rate", 1000)

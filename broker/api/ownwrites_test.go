@@ -20,8 +20,8 @@ func batchAt(at int64) []byte {
 	return b.Build()
 }
 
-// TestF72AClientSeesItsOwnWritesInEveryLookUp whatever asks, at once after an answer that did not wait for the disk.
-func TestF72AClientSeesItsOwnWritesInEveryLookUp(t *testing.T) {
+// TestAClientSeesItsOwnWritesInEveryLookUp whatever asks, at once after an answer that did not wait for the disk.
+func TestAClientSeesItsOwnWritesInEveryLookUp(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.createTopic("a", 1)
 	var end, size int64
@@ -68,8 +68,8 @@ func TestF72AClientSeesItsOwnWritesInEveryLookUp(t *testing.T) {
 	n.deleteRecords("a", -1, end, kafka.None)
 }
 
-// TestF72AFetchThatIsContentWithNothingSeesItsOwnWrites like one that may not wait.
-func TestF72AFetchThatIsContentWithNothingSeesItsOwnWrites(t *testing.T) {
+// TestAFetchThatIsContentWithNothingSeesItsOwnWrites like one that may not wait.
+func TestAFetchThatIsContentWithNothingSeesItsOwnWrites(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.createTopic("a", 1)
 	for offset := range int64(20) {
@@ -82,8 +82,8 @@ func TestF72AFetchThatIsContentWithNothingSeesItsOwnWrites(t *testing.T) {
 	}
 }
 
-// TestF72LookUpsSayThatTheDiskHangs where the answer would lack what was written: a client asks again.
-func TestF72LookUpsSayThatTheDiskHangs(t *testing.T) { synctest.Test(t, lookUpWhileTheDiskHangs) }
+// TestLookUpsSayThatTheDiskHangs where the answer would lack what was written: a client asks again.
+func TestLookUpsSayThatTheDiskHangs(t *testing.T) { synctest.Test(t, lookUpWhileTheDiskHangs) }
 
 func lookUpWhileTheDiskHangs(t *testing.T) {
 	hang, release := make(chan struct{}), make(chan struct{})

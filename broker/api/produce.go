@@ -34,13 +34,13 @@ type produceCall struct {
 	response      wire.ProduceResponse
 	failed        bool
 	caughtUp      bool // with what other brokers know
-	// refusal is why no partition is appended to, if that is so; verified, in the order of the request, what became of the
-	// partitions in which a transaction may begin.
-	refusal  error
-	verified []verifiedPartition
-	unled    []int // entries that nobody was asked about, as this broker did not lead their partitions
-	entry    int   // of the request, that is appended next
-	refused  int   // partitions for which the disk has no room
+	// rejection is why no partition is appended to, if that is so; verified, in the order of the request, what became of
+	// the partitions in which a transaction may begin.
+	rejection error
+	verified  []verifiedPartition
+	unled     []int // entries that nobody was asked about, as this broker did not lead their partitions
+	entry     int   // of the request, that is appended next
+	rejected  int   // partitions for which the disk has no room
 	// waits and waiting are, for acks=all, the partitions to be committed and where in the response they stand.
 	waits   []replica.CommitItem
 	waiting []*wire.ProducePartitionResponse
@@ -68,7 +68,7 @@ func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 	call.judge(&view)
 	call.append(&view)
 	noteDirection(req.Conn, call.misdirected())
-	if call.refused > 0 && call.refused == view.PartitionCount {
+	if call.rejected > 0 && call.rejected == view.PartitionCount {
 		call.response.ThrottleMs = fullDiskThrottleMs
 	}
 	switch {
@@ -97,10 +97,10 @@ const fullDiskThrottleMs = 1000
 // judge finds out whether the request may append at all, and asks about its transaction, if it has one.
 func (c *produceCall) judge(view *wire.ProduceView) {
 	if view.Acks != acksAll && view.Acks != acksNone && view.Acks != acksLeader {
-		c.refusal = kafka.InvalidRequiredAcks
+		c.rejection = kafka.InvalidRequiredAcks
 		return
 	}
-	c.refusal = c.verify(view)
+	c.rejection = c.verify(view)
 }
 
 func (c *produceCall) append(view *wire.ProduceView) {
@@ -123,8 +123,8 @@ func (c *produceCall) append(view *wire.ProduceView) {
 			*answer = wire.ProducePartitionResponse{
 				Partition: entries.Partition(), BaseOffset: -1, LogAppendTime: -1, LogStartOffset: -1,
 			}
-			if c.refusal != nil {
-				c.fail(answer, nil, c.refusal)
+			if c.rejection != nil {
+				c.fail(answer, nil, c.rejection)
 				continue
 			}
 			if p := c.appendPartition(&topics, &entries, view.Acks, answer); p != nil {
@@ -226,7 +226,7 @@ func lookupName(topics *wire.ProduceTopics) []byte {
 func (c *produceCall) fail(answer *wire.ProducePartitionResponse, p *replica.Partition, err error) {
 	c.failed = true
 	if errors.Is(err, replica.ErrNoSpace) {
-		c.refused++
+		c.rejected++
 	}
 	if errors.Is(err, replica.ErrIsolated) {
 		c.conn.Rejected.Store(true)

@@ -62,12 +62,12 @@ func (c *produceCall) verify(view *wire.ProduceView) error {
 	errs := joinTransaction(ctx, c.handlers.joiner, string(view.TransactionalID), start.producer, start.partitions,
 		c.version >= produceJoinsFrom)
 	for i, err := range errs {
-		c.verified[i].end(start.producer, refusedTransaction(err, c.version))
+		c.verified[i].end(start.producer, rejectedTransaction(err, c.version))
 	}
 	return nil
 }
 
-// verifies tells whether the coordinator has to be asked. Who makes partitions join by writing needs it for that; of
+// verifies reports whether the coordinator has to be asked. Who makes partitions join by writing needs it for that; of
 // others an administrator may think that they tell it themselves.
 func (h *Handlers) verifies(joins bool) bool { return joins || h.options.VerifyTransactions() }
 
@@ -136,10 +136,10 @@ func joinTransaction(ctx context.Context, coordinator TransactionJoiner, id stri
 	return coordinator.AddPartitions(ctx, id, producer, partitions, !joins)
 }
 
-// refusedTransaction is what a producer is told when the coordinator has not let a partition join. What it may ask
+// rejectedTransaction is what a producer is told when the coordinator has not let a partition join. What it may ask
 // again is NOT_ENOUGH_REPLICAS, which every client retries without asking for metadata; a fenced one hears what appends
 // say.
-func refusedTransaction(err error, version int16) error {
+func rejectedTransaction(err error, version int16) error {
 	code := kafka.CodeOf(err)
 	switch code {
 	case kafka.None:

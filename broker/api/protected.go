@@ -30,7 +30,7 @@ func (h *Handlers) checkProtection(ctx context.Context, c caller, change command
 			return unknownTopicError(change.Name)
 		}
 		after := withOps(topic.Configs, change.Ops)
-		if err := topic.Heading().CheckConfigs(after); err != nil {
+		if err := topic.TopicInfo().CheckConfigs(after); err != nil {
 			return err
 		}
 		if err := settings.CheckHoldChange(topic.Name, topic.Configs, after); err != nil {

@@ -32,7 +32,7 @@ func (h *Handlers) shareAcknowledge(_ context.Context, req *wire.Request) wire.R
 	}
 	call, err := h.startShare(req, request.GroupID, request.MemberID, asked)
 	if err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	conn := req.Conn
 	reply := later(req, func(context.Context) kmsg.Response { return h.shareAcknowledgeResponse(conn, call) })

@@ -21,7 +21,7 @@ func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	asked, err := h.shareFetchRequest(req, request)
 	if err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	quotas, throttle := h.quotasOf(req), time.Duration(0)
 	if quotas != nil {
@@ -33,7 +33,7 @@ func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	call, err := h.startShare(req, request.GroupID, request.MemberID, asked)
 	if err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	conn, correlationID := req.Conn, req.CorrelationID
 	return wire.Reply{Wait: call.Done(), Cancel: call.Cancel, Finish: func() *wire.Response {

@@ -21,13 +21,13 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 	}
 	c := h.caller(req)
 	names, promised := h.describeEach(c, request.GroupIDs, h.options.Groups.ShareDescribe,
-		func(err error) kmsg.Response { return shareDescribeRefused(err, "") })
+		func(err error) kmsg.Response { return shareDescribeRejected(err, "") })
 	return awaitDescribed(req, promised, func(bodies []kmsg.Response) kmsg.Response {
 		response := kmsg.NewPtrShareGroupDescribeResponse()
 		for i, body := range bodies {
 			described := body.(*kmsg.ShareGroupDescribeResponse).Groups[0]
 			if err := showShareMembers(c, described.Members); err != nil {
-				described = shareDescribeRefused(err, described.GroupID).Groups[0]
+				described = shareDescribeRejected(err, described.GroupID).Groups[0]
 			}
 			described.AuthorizedOperations = authorizedOperationsUnknown
 			if request.IncludeAuthorizedOperations && described.ErrorCode == 0 {
@@ -59,7 +59,7 @@ func showShareMembers(c caller, members []kmsg.ShareGroupDescribeResponseGroupMe
 	return nil
 }
 
-func shareDescribeRefused(err error, groups ...string) *kmsg.ShareGroupDescribeResponse {
+func shareDescribeRejected(err error, groups ...string) *kmsg.ShareGroupDescribeResponse {
 	response, described := kmsg.NewPtrShareGroupDescribeResponse(), kmsg.NewShareGroupDescribeResponseGroup()
 	described.ErrorCode, described.ErrorMessage = fail(err)
 	for _, described.GroupID = range groups {

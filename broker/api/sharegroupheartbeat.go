@@ -18,11 +18,11 @@ func (h *Handlers) shareGroupHeartbeat(_ context.Context, req *wire.Request) wir
 	}
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.GroupID)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	for _, topic := range request.SubscribedTopicNames {
 		if err := c.need(access.Describe, acl.Topic(topic)); err != nil {
-			return refused(req, request, err)
+			return rejected(req, request, err)
 		}
 	}
 	return await(req, h.options.Groups.ShareHeartbeat(request, h.clientOf(req)))

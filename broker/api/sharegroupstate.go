@@ -36,16 +36,16 @@ func (h *Handlers) unusedShareGroupState(_ context.Context, req *wire.Request) w
 	if err != nil {
 		return malformed(err)
 	}
-	return refused(req, request, fmt.Errorf("the group coordinator stores share group state: use "+
+	return rejected(req, request, fmt.Errorf("the group coordinator stores share group state: use "+
 		"DescribeShareGroupOffsets, AlterShareGroupOffsets or DeleteShareGroupOffsets: %w", kafka.InvalidRequest))
 }
 
-// refuseShareGroups is refusal for the APIs of share groups that have no top-level error.
-func refuseShareGroups(request kmsg.Request, err error) kmsg.Response {
+// rejectShareGroups is refusal for the APIs of share groups that have no top-level error.
+func rejectShareGroups(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
 	case *kmsg.ShareGroupDescribeRequest:
-		return shareDescribeRefused(err, request.GroupIDs...)
+		return shareDescribeRejected(err, request.GroupIDs...)
 	case *kmsg.DescribeShareGroupOffsetsRequest:
 		response := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 		for _, asked := range request.Groups {
@@ -55,9 +55,9 @@ func refuseShareGroups(request kmsg.Request, err error) kmsg.Response {
 		}
 		return response
 	case *kmsg.ReadShareGroupStateRequest:
-		return group.ReadShareStateRefused(request, kafka.Errno(code))
+		return group.ReadShareStateRejected(request, kafka.Errno(code))
 	case *kmsg.WriteShareGroupStateRequest:
-		return group.WriteShareStateRefused(request, kafka.Errno(code))
+		return group.WriteShareStateRejected(request, kafka.Errno(code))
 	case *kmsg.InitializeShareGroupStateRequest:
 		response := kmsg.NewPtrInitializeShareGroupStateResponse()
 		for _, asked := range request.Topics {

@@ -71,7 +71,7 @@ func topicsOfTopology(described *kmsg.StreamsGroupDescribeResponseGroupTopology)
 	return names
 }
 
-func refuseStreamsGroups(request *kmsg.StreamsGroupDescribeRequest, err error) kmsg.Response {
+func rejectStreamsGroups(request *kmsg.StreamsGroupDescribeRequest, err error) kmsg.Response {
 	response, described := kmsg.NewPtrStreamsGroupDescribeResponse(), kmsg.NewStreamsGroupDescribeResponseGroup()
 	described.ErrorCode, described.ErrorMessage = fail(err)
 	for _, described.Group = range request.Groups {

@@ -64,7 +64,7 @@ func (h *Handlers) admitStreamsHeartbeat(req *wire.Request, request *kmsg.Stream
 	}
 	img := h.options.Metadata.Image()
 	if slices.ContainsFunc(topics, func(name string) bool {
-		_, exists := img.Heading(name)
+		_, exists := img.TopicInfo(name)
 		return !exists
 	}) {
 		h.catchUp(req.Conn)

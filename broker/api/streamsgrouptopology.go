@@ -20,6 +20,6 @@ func (h *Handlers) updateTopologyDescription(_ context.Context, req *wire.Reques
 	if err != nil {
 		return malformed(err)
 	}
-	return refused(req, request, cmp.Or(h.caller(req).need(access.Read, acl.Group(request.Group)),
+	return rejected(req, request, cmp.Or(h.caller(req).need(access.Read, acl.Group(request.Group)),
 		fmt.Errorf("firn does not store topology descriptions: %w", kafka.UnsupportedVersion)))
 }

@@ -17,7 +17,7 @@ func (h *Handlers) syncGroup(_ context.Context, req *wire.Request) wire.Reply {
 		return malformed(err)
 	}
 	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
-		return refused(req, request, err)
+		return rejected(req, request, err)
 	}
 	return await(req, h.options.Groups.Sync(request))
 }

@@ -56,7 +56,7 @@ func checkTableFree(c caller, img *image.Image, configs map[string]string, holds
 	if export.Table == "" {
 		return nil
 	}
-	for other := range img.Headings() {
+	for other := range img.TopicInfos() {
 		if settings.ExportOf(other.Configs).Table != export.Table || !holds(other.Name) {
 			continue
 		}

@@ -38,7 +38,7 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 	if req.Key == wire.KeyProduce {
 		wait = max(wait, client.Produced(unpaid, ended))
 	}
-	if wait == 0 && refusesMutationsFrom(req.Key) == 0 { // else the controller may have put a wait into the answer
+	if wait == 0 && rejectsMutationsFrom(req.Key) == 0 { // else the controller may have put a wait into the answer
 		return reply
 	}
 	reply.Pause = wait
@@ -48,8 +48,8 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 // BrokerClientID is what the client id of a broker begins with. Its number follows.
 const BrokerClientID = "broker-"
 
-// amongBrokers tells whether another broker has sent a request that has been served. Anybody can take a broker's client
-// id, and without an authorizer has its rights too, so that frees no producer or consumer.
+// amongBrokers reports whether another broker has sent a request that has been served. Anybody can take a broker's
+// client id, and without an authorizer has its rights too, so that frees no producer or consumer.
 func (h *Handlers) amongBrokers(req *wire.Request) bool {
 	carriesRecords := req.Key == wire.KeyProduce || req.Key == wire.KeyFetch || req.Key == wire.KeyShareFetch
 	claims := req.FromFollower || !carriesRecords && namesBroker(req.ClientID)
@@ -102,9 +102,9 @@ func (c *fetchCall) charge() {
 	c.response.ThrottleMs = max(c.response.ThrottleMs, int32(c.quotas.Fetched(bytes, time.Now()).Milliseconds()))
 }
 
-// refusesMutationsFrom is the version from which the clients of an API know THROTTLING_QUOTA_EXCEEDED (KIP-599); 0 for
+// rejectsMutationsFrom is the version from which the clients of an API know THROTTLING_QUOTA_EXCEEDED (KIP-599); 0 for
 // an API that is not about making or deleting partitions.
-func refusesMutationsFrom(key int16) int16 {
+func rejectsMutationsFrom(key int16) int16 {
 	switch key {
 	case wire.KeyCreateTopics:
 		return 6
@@ -119,7 +119,7 @@ func refusesMutationsFrom(key int16) int16 {
 // mutations counts the partitions that one request makes or deletes. The request's context carries it.
 type mutations struct {
 	client  *quota.Client
-	refuses bool // else the client only waits
+	rejects bool // else the client only waits
 	until   time.Time
 }
 
@@ -131,7 +131,7 @@ func (h *Handlers) mutating(req *wire.Request, finish func(context.Context) kmsg
 	if client == nil {
 		return later(req, finish)
 	}
-	m := &mutations{client: client, refuses: req.Version >= refusesMutationsFrom(req.Key)}
+	m := &mutations{client: client, rejects: req.Version >= rejectsMutationsFrom(req.Key)}
 	waits := req.Key != wire.KeyMetadata // whose connection carries records, too
 	return later(req, func(ctx context.Context) kmsg.Response {
 		response := finish(context.WithValue(ctx, mutationsKey{}, m))
@@ -149,7 +149,7 @@ func mutate(ctx context.Context, partitions int) error {
 		return nil
 	}
 	at := time.Now()
-	if !m.refuses {
+	if !m.rejects {
 		m.until = at.Add(m.client.Mutated(partitions, at))
 		return nil
 	}

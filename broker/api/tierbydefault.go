@@ -67,7 +67,7 @@ func (h *Handlers) tierAlteredTopic(before map[string]string, ops []command.Conf
 	return ops
 }
 
-// isTieredByDefault tells whether a topic has remote storage for no other reason than that the broker gives it.
+// isTieredByDefault reports whether a topic has remote storage for no other reason than that the broker gives it.
 func (h *Handlers) isTieredByDefault(configs map[string]string) bool {
 	return h.remoteStorageDefault() && configs[remoteStorage] == tieredByDefault
 }

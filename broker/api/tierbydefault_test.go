@@ -60,8 +60,8 @@ func TestTI25WhatIsTieredByDefault(t *testing.T) {
 	n.wantTiered("automatic", "true", sourceDefault)
 }
 
-// TestF12ACreatedTopicIsAnsweredWithTheBrokersDefault as DescribeConfigs shows it later.
-func TestF12ACreatedTopicIsAnsweredWithTheBrokersDefault(t *testing.T) {
+// TestACreatedTopicIsAnsweredWithTheBrokersDefault as DescribeConfigs shows it later.
+func TestACreatedTopicIsAnsweredWithTheBrokersDefault(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.handlers.options.RemoteStorageDefault = true
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -75,8 +75,8 @@ func TestF12ACreatedTopicIsAnsweredWithTheBrokersDefault(t *testing.T) {
 	}
 }
 
-// TestF12AnotherDefaultLeavesTheTieringOfTopics as it is: neither begins nor ends it without being asked to.
-func TestF12AnotherDefaultLeavesTheTieringOfTopics(t *testing.T) {
+// TestAnotherDefaultLeavesTheTieringOfTopics as it is: neither begins nor ends it without being asked to.
+func TestAnotherDefaultLeavesTheTieringOfTopics(t *testing.T) {
 	n := newTestNode(t, nil)
 	n.createTopic("local", 1)
 	n.handlers.options.RemoteStorageDefault = true
@@ -89,8 +89,8 @@ func TestF12AnotherDefaultLeavesTheTieringOfTopics(t *testing.T) {
 	}
 }
 
-// TestF12RemoteStorageIsTakenBack to the broker's default, and is not switched off by a tool that compares settings.
-func TestF12RemoteStorageIsTakenBack(t *testing.T) {
+// TestRemoteStorageIsTakenBack to the broker's default, and is not switched off by a tool that compares settings.
+func TestRemoteStorageIsTakenBack(t *testing.T) {
 	const removal = "remote.log.delete.on.disable"
 	n := newTestNode(t, nil)
 	n.createTopic("released", 1, remoteStorage, "true") // as the first release kept what it gave by default

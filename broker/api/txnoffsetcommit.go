@@ -30,7 +30,7 @@ func (h *Handlers) txnOffsetCommit(_ context.Context, req *wire.Request) wire.Re
 	}
 	c := h.caller(req)
 	if err := c.needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
-		return now(req, transactionalResponse(group.CommitRefused(plainCommit(request), kafka.CodeOf(err))))
+		return now(req, transactionalResponse(group.CommitRejected(plainCommit(request), kafka.CodeOf(err))))
 	}
 	known, whole := h.splitCommit(c, plainCommit(request))
 	if !slices.ContainsFunc(known.Topics, hasCommits) {
@@ -48,7 +48,7 @@ func (h *Handlers) commitInTransaction(ctx context.Context, request *kmsg.TxnOff
 ) *kmsg.OffsetCommitResponse {
 	guard, err := h.joinWithOffsets(ctx, request)
 	if err != nil {
-		return group.CommitRefused(known, commitCode(err, request.Version))
+		return group.CommitRejected(known, commitCode(err, request.Version))
 	}
 	committing := h.options.Groups.CommitInTransaction(known, coordinator.Producer{
 		ID: request.ProducerID, Epoch: request.ProducerEpoch, Guard: coordinator.Guard(guard),
@@ -57,7 +57,7 @@ func (h *Handlers) commitInTransaction(ctx context.Context, request *kmsg.TxnOff
 	case <-committing.Done():
 		return committing.Value().(*kmsg.OffsetCommitResponse)
 	case <-ctx.Done():
-		return group.CommitRefused(known, kafka.RequestTimedOut) // nobody reads it
+		return group.CommitRejected(known, kafka.RequestTimedOut) // nobody reads it
 	}
 }
 

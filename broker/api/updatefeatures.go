@@ -76,7 +76,7 @@ func (h *Handlers) setFeatures(ctx context.Context, who audit.Who, request *kmsg
 	return nil
 }
 
-// checkFeature tells whether a feature may get another level, and which one it has.
+// checkFeature reports whether a feature may get another level, and which one it has.
 func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequestFeatureUpdate) (int16, error) {
 	invalid := func(format string, args ...any) (int16, error) {
 		return 0, fmt.Errorf(format+": %w", append(args, kafka.InvalidUpdateVersion)...)
@@ -115,7 +115,7 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 	return current, nil
 }
 
-// knownByAll tells whether this program and all registered brokers know a level.
+// knownByAll reports whether this program and all registered brokers know a level.
 func (h *Handlers) knownByAll(img *image.Image, name string, level int16) error {
 	at := slices.IndexFunc(h.options.Features, func(known command.FeatureRange) bool { return known.Name == name })
 	if at < 0 {

@@ -29,7 +29,7 @@ func withoutController(forwarded []byte, reason error) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := refusal(request, reason)
+	body := rejection(request, reason)
 	if body == nil {
 		return nil, fmt.Errorf("%s cannot be served without a controller: %w", kmsg.NameForKey(req.Key), reason)
 	}

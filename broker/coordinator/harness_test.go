@@ -22,7 +22,7 @@ type memoryJournal struct {
 	mu     sync.Mutex
 	log    *memoryLog
 	epoch  kafka.LeaderEpoch
-	refuse error // of every append
+	reject error // of every append
 	broken error // of every read
 }
 
@@ -82,8 +82,8 @@ func (l *memoryLog) clean(deleted, tombstone int64) {
 func (j *memoryJournal) Append(producer *Producer, records []Record) (int64, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.refuse != nil {
-		return 0, j.refuse
+	if j.reject != nil {
+		return 0, j.reject
 	}
 	return j.log.append(j.epoch, batchOf(producer, records...)), nil
 }

@@ -8,7 +8,7 @@ import (
 // recallBytes is how much goes into a batch of what is recalled. The topics take more.
 const recallBytes = 256 << 10
 
-// notice tells whether a journal may have been lost: it is empty, and no view belongs to it.
+// notice reports whether a journal may have been lost: it is empty, and no view belongs to it.
 func (s *Shard) notice(bounds Bounds, viewed bool) {
 	if s.role == leader && !viewed && bounds.Start == bounds.End && s.runtime.options.Recall != nil {
 		s.lost = true

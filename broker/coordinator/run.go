@@ -42,7 +42,7 @@ func (s *Shard) run(ctx context.Context) {
 	s.fail(errStopped)
 }
 
-// over tells whether there is nothing more to do.
+// over reports whether there is nothing more to do.
 func (s *Shard) over(ctx context.Context) bool {
 	select {
 	case <-s.gone:
@@ -235,7 +235,7 @@ func (s *Shard) unfit(bounds Bounds) string {
 	return ""
 }
 
-// fits tells whether the journal still has the history that the view has seen. That of a follower may be cut after a
+// fits reports whether the journal still has the history that the view has seen. That of a follower may be cut after a
 // leader was elected that had less.
 func (s *Shard) fits(bounds Bounds) bool {
 	if s.view.epoch == kafka.NoLeaderEpoch {

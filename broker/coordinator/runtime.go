@@ -236,7 +236,7 @@ func (r *Runtime) Find(id string) (*Shard, error) {
 	return shard, shard.err()
 }
 
-// Loading tells whether the coordinator of one of these groups or transactional ids is about to serve.
+// Loading reports whether the coordinator of one of these groups or transactional ids is about to serve.
 func (r *Runtime) Loading(ids ...string) bool {
 	return slices.ContainsFunc(r.shardsOf(ids), (*Shard).isTrying)
 }

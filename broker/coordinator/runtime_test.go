@@ -280,7 +280,7 @@ func TestErrorsOfTheJournalHaveCodesForClients(t *testing.T) {
 		defer h.stop()
 		journal := h.lead(1)
 		shard := h.find(kafka.None)
-		for refused, want := range map[kafka.Errno]kafka.Errno{
+		for rejected, want := range map[kafka.Errno]kafka.Errno{
 			kafka.FencedLeaderEpoch:   kafka.NotCoordinator,
 			kafka.NotLeaderOrFollower: kafka.NotCoordinator,
 			kafka.KafkaStorageError:   kafka.NotCoordinator,
@@ -288,12 +288,12 @@ func TestErrorsOfTheJournalHaveCodesForClients(t *testing.T) {
 			kafka.MessageTooLarge:     kafka.MessageTooLarge,
 			kafka.InvalidTxnState:     kafka.InvalidTxnState,
 		} {
-			journal.refuse = refused
+			journal.reject = rejected
 			shard.Lock()
 			_, err := shard.Append(nil, set("a", "1"))
 			shard.Unlock()
-			if kafka.CodeOf(err) != want || !strings.Contains(err.Error(), refused.Error()) {
-				t.Errorf("%v becomes %v", refused, err)
+			if kafka.CodeOf(err) != want || !strings.Contains(err.Error(), rejected.Error()) {
+				t.Errorf("%v becomes %v", rejected, err)
 			}
 		}
 	})

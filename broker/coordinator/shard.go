@@ -116,7 +116,7 @@ func (s *Shard) err() error {
 	return s.notCoordinator()
 }
 
-// isTrying tells whether the first attempt to load is under way.
+// isTrying reports whether the first attempt to load is under way.
 func (s *Shard) isTrying() bool {
 	select {
 	case <-s.tried:
@@ -146,7 +146,7 @@ func (s *Shard) Scan(prefix []byte, visit func(key []byte, entry Entry) error) e
 	return s.view.scan(prefix, visit)
 }
 
-// Staged tells whether an open transaction has a record for the key that is answered already. Whoever wants both asks
+// Staged reports whether an open transaction has a record for the key that is answered already. Whoever wants both asks
 // this before Get: a transaction that is committed meanwhile is seen in one of the two.
 func (s *Shard) Staged(key []byte) bool { return s.view.staged.has(key) }
 

@@ -112,7 +112,7 @@ func (s *staged) producers(key []byte) []int64 {
 	return ids
 }
 
-// of tells whether a producer has anything staged.
+// of reports whether a producer has anything staged.
 func (s *staged) of(producer int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -39,7 +39,7 @@ func newView(store Store, topic kafka.TopicID, partition int32) *view {
 	return &view{store: store, prefix: prefix, epoch: kafka.NoLeaderEpoch}
 }
 
-// isOf tells whether the journal is a partition of a topic.
+// isOf reports whether the journal is a partition of a topic.
 func (v *view) isOf(topic kafka.TopicID) bool { return bytes.HasPrefix(v.prefix, topic[:]) }
 
 func (v *view) key(kind byte, rest []byte) []byte {

@@ -20,7 +20,7 @@ func restAfter(code kafka.Errno, last, backoff time.Duration) time.Duration {
 	return min(max(2*last, firstRest), backoff)
 }
 
-// passing tells whether an error only says that metadata is on its way.
+// passing reports whether an error only says that metadata is on its way.
 func passing(code kafka.Errno) bool {
 	switch code {
 	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch, kafka.UnknownLeaderEpoch, kafka.UnknownTopicID,

@@ -96,7 +96,7 @@ func (s *session) note(f *followed) {
 	}
 }
 
-// isIdle tells whether there is nothing to ask for.
+// isIdle reports whether there is nothing to ask for.
 func (s *session) isIdle() bool { return s.wanted == 0 }
 
 // find is a partition for which an answer has come, nil if nobody wants it any more.
@@ -146,7 +146,7 @@ func (s *session) fill(request *kmsg.FetchRequest, maxPartitionBytes int32) {
 		switch {
 		case f.wanted && (!f.listed || f.sent != f.next):
 			topic := topicOf(request, id.ID)
-			topic.Partitions = append(topic.Partitions, wish(id.Partition, f.next, maxPartitionBytes))
+			topic.Partitions = append(topic.Partitions, fetchPartition(id.Partition, f.next, maxPartitionBytes))
 			f.listed, f.sent = true, f.next
 		case !f.wanted && f.listed:
 			forgotten := forgottenOf(request, id.ID)
@@ -166,7 +166,7 @@ func inOrder(a, b *followed) int {
 	return cmp.Or(bytes.Compare(one.ID[:], other.ID[:]), cmp.Compare(one.Partition, other.Partition))
 }
 
-func wish(partition int32, next replica.NextFetch, maxBytes int32) kmsg.FetchRequestTopicPartition {
+func fetchPartition(partition int32, next replica.NextFetch, maxBytes int32) kmsg.FetchRequestTopicPartition {
 	one := kmsg.NewFetchRequestTopicPartition()
 	one.Partition, one.FetchOffset, one.LogStartOffset = partition, next.Offset, next.LogStartOffset
 	one.CurrentLeaderEpoch, one.LastFetchedEpoch = int32(next.Epoch), int32(next.LastEpoch)

@@ -19,18 +19,18 @@ const maxProtocols = 100
 // Join serves JoinGroup, usually at the end of the rebalance that it makes. A member without an id makes the group that
 // does not exist; a group of the consumer protocol is made a classic one if it is empty, else it takes the member in.
 func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrJoinGroupResponse()
 		response.ErrorCode, response.MemberID = int16(errorCode(err)), request.MemberID
 		return response
 	}
 	if request.Group == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
 	if len(request.Protocols) > maxProtocols {
-		return coordinator.Resolved(refuse(kafka.InvalidRequest))
+		return coordinator.Resolved(reject(kafka.InvalidRequest))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		if t.slot.isShare() {
 			return machine.Step{}, kafka.InconsistentGroupProtocol
 		}
@@ -54,13 +54,13 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 		if request.MemberID != "" {
 			return machine.Step{}, kafka.UnknownMemberID
 		}
-		return t.joinFirst(join, refuse), nil
+		return t.joinFirst(join, reject), nil
 	})
 }
 
 // joinFirst makes a classic group for its first member, in the place of nothing or of an empty consumer or streams
 // group.
-func (t turn) joinFirst(join classic.Join, refuse refusal) machine.Step {
+func (t turn) joinFirst(join classic.Join, reject rejection) machine.Step {
 	group := classic.New(t.slot.id, t.coordinator.options.Config.Classic, t.now)
 	step := group.Join(t.now, join)
 	step.Successor = group
@@ -73,7 +73,7 @@ func (t turn) joinFirst(join classic.Join, refuse refusal) machine.Step {
 			if err == nil {
 				return machine.Step{}
 			}
-			return t.reply(refuse(err)) // the group in which it waits has not come to be
+			return t.reply(reject(err)) // the group in which it waits has not come to be
 		}
 	}
 	return step
@@ -95,18 +95,18 @@ const protocolNamedFrom = 5
 
 // Sync serves SyncGroup: the assignment of a member.
 func (c *Coordinator) Sync(request *kmsg.SyncGroupRequest) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrSyncGroupResponse()
 		response.ErrorCode = int16(errorCode(err))
 		return response
 	}
 	if request.Version >= protocolNamedFrom && (request.ProtocolType == nil || request.Protocol == nil) {
-		return coordinator.Resolved(refuse(kafka.InconsistentGroupProtocol))
+		return coordinator.Resolved(reject(kafka.InconsistentGroupProtocol))
 	}
 	if request.Group == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		if err := t.admit(request, "", false); err != nil {
 			return machine.Step{}, err
 		}
@@ -120,7 +120,7 @@ func (c *Coordinator) Sync(request *kmsg.SyncGroupRequest) *Answer {
 
 // Heartbeat serves Heartbeat of classic members.
 func (c *Coordinator) Heartbeat(request *kmsg.HeartbeatRequest) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrHeartbeatResponse()
 		if code := errorCode(err); code != kafka.CoordinatorLoadInProgress { // the member need not know, its session is safe
 			response.ErrorCode = int16(code)
@@ -128,9 +128,9 @@ func (c *Coordinator) Heartbeat(request *kmsg.HeartbeatRequest) *Answer {
 		return response
 	}
 	if request.Group == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		group, consumers := t.classicOrNone()
 		if consumers != nil {
 			return consumers.HeartbeatClassic(t.now, t.waiter, request)
@@ -141,15 +141,15 @@ func (c *Coordinator) Heartbeat(request *kmsg.HeartbeatRequest) *Answer {
 
 // Leave serves LeaveGroup: members leave, or are sent away.
 func (c *Coordinator) Leave(request *kmsg.LeaveGroupRequest) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrLeaveGroupResponse()
 		response.ErrorCode = int16(errorCode(err))
 		return response
 	}
 	if request.Group == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		group, consumers := t.classicOrNone()
 		if consumers != nil {
 			return consumers.LeaveClassic(t.now, t.waiter, request), nil

@@ -229,15 +229,15 @@ func TestMembersAreToldWhatIsDurable(t *testing.T) {
 func TestAnAssignmentThatCannotBeWrittenIsNone(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		joined := h.member("g")
-		for refused, want := range map[kafka.Errno]kafka.Errno{
+		for rejected, want := range map[kafka.Errno]kafka.Errno{
 			kafka.NotEnoughReplicas: kafka.CoordinatorNotAvailable, kafka.RecordListTooLarge: kafka.UnknownServerError,
 		} {
 			joined = answered[*kmsg.JoinGroupResponse](h, h.sendJoin(joining("g", joined.MemberID)))
-			h.refuse(refused)
+			h.reject(rejected)
 			if code := h.sync("g", joined); code != want {
 				t.Errorf("it is answered %v, want %v", code, want)
 			}
-			h.refuse(kafka.None)
+			h.reject(kafka.None)
 			if code := h.heartbeat("g", joined); code != kafka.RebalanceInProgress {
 				t.Errorf("it is to join again, and is told %v", code)
 			}
@@ -249,13 +249,13 @@ func TestAnAssignmentThatCannotBeWrittenIsNone(t *testing.T) {
 	})
 }
 
-// refuse lets appends to the journal fail.
-func (h *harness) refuse(code kafka.Errno) {
+// reject lets appends to the journal fail.
+func (h *harness) reject(code kafka.Errno) {
 	h.journal.mu.Lock()
 	defer h.journal.mu.Unlock()
-	h.journal.refused = nil
+	h.journal.rejected = nil
 	if code != kafka.None {
-		h.journal.refused = code
+		h.journal.rejected = code
 	}
 }
 
@@ -359,14 +359,14 @@ func TestAnEmptyGroupChangesItsProtocol(t *testing.T) {
 		if response := beat(-1); response.ErrorCode != 0 {
 			t.Fatalf("%+v", response)
 		}
-		h.refuse(kafka.NotEnoughReplicas)
+		h.reject(kafka.NotEnoughReplicas)
 		old := joining("g", "")
 		old.Version = 3
-		refused := answered[*kmsg.JoinGroupResponse](h, h.sendJoin(old))
-		if code := kafka.Errno(refused.ErrorCode); code != kafka.CoordinatorNotAvailable {
+		rejected := answered[*kmsg.JoinGroupResponse](h, h.sendJoin(old))
+		if code := kafka.Errno(rejected.ErrorCode); code != kafka.CoordinatorNotAvailable {
 			t.Errorf("a group that cannot be made is answered %v", code)
 		}
-		h.refuse(kafka.None)
+		h.reject(kafka.None)
 		if response := beat(0); response.ErrorCode != 0 {
 			t.Errorf("the group has become none: %+v", response)
 		}

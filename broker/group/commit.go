@@ -25,8 +25,8 @@ const groupNotFoundFrom = 9
 
 // Commit stores offsets outside of transactions. The topics have both their names and their ids and exist.
 func (c *Coordinator) Commit(request *kmsg.OffsetCommitRequest) *Answer {
-	refuse := func(err error) kmsg.Response { return CommitRefused(request, errorCode(err)) }
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	reject := func(err error) kmsg.Response { return CommitRejected(request, errorCode(err)) }
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		return machine.Step{}, t.commit(request, nil)
 	})
 }
@@ -70,7 +70,7 @@ func (t turn) checkCommit(by machine.Committer) (machine.PartitionCheck, error) 
 func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCheck) (
 	[]coordinator.Record, *kmsg.OffsetCommitResponse, error,
 ) {
-	response := CommitRefused(request, kafka.None)
+	response := CommitRejected(request, kafka.None)
 	var list []coordinator.Record
 	for i := range request.Topics {
 		topic := &request.Topics[i]
@@ -120,7 +120,7 @@ func offsetValue(topic kafka.TopicID, partition *kmsg.OffsetCommitRequestTopicPa
 	return &value
 }
 
-// tooLong tells whether metadata has more UTF-16 units than a limit.
+// tooLong reports whether metadata has more UTF-16 units than a limit.
 func tooLong(metadata *string, limit int) bool {
 	if metadata == nil || len(*metadata) <= limit { // no text has more units than bytes
 		return false
@@ -141,13 +141,13 @@ func (t turn) appendOffsets(producer *coordinator.Producer, list []coordinator.R
 	}
 	err := t.writeOffsets(t.slot, producer, list, func(err error) {
 		if err != nil {
-			asked.refuse(err)
+			asked.reject(err)
 			return
 		}
 		asked.answer.Resolve(response)
 	})
 	if err != nil {
-		asked.refuse(err)
+		asked.reject(err)
 		return
 	}
 	t.hurry(asked)
@@ -179,8 +179,8 @@ func (r *registry) writeOffsets(s *slot, producer *coordinator.Producer, list []
 	return nil
 }
 
-// CommitRefused is the answer to a commit that says the same of each partition.
-func CommitRefused(request *kmsg.OffsetCommitRequest, code kafka.Errno) *kmsg.OffsetCommitResponse {
+// CommitRejected is the answer to a commit that says the same of each partition.
+func CommitRejected(request *kmsg.OffsetCommitRequest, code kafka.Errno) *kmsg.OffsetCommitResponse {
 	response := kmsg.NewPtrOffsetCommitResponse()
 	response.Topics = make([]kmsg.OffsetCommitResponseTopic, len(request.Topics))
 	for i := range request.Topics {

@@ -17,17 +17,17 @@ import (
 // tell what they have, and hear what they are to have. The first one of a group makes it; that of a classic group takes
 // it over, if the settings let it.
 func (c *Coordinator) ConsumerHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequest, client machine.Client) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 		response.ErrorCode, response.ErrorMessage = int16(errorCode(err)), problem(err)
 		return response
 	}
 	settings := c.options.Config.Consumer
 	if err := consumer.CheckHeartbeat(request, settings.Assignors); err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	joining := c.joining(request.Group, request.MemberEpoch, request.SubscribedTopicNames)
-	return c.serveHeartbeat(request.Group, joining, refuse, func(t turn) (machine.Step, error) {
+	return c.serveHeartbeat(request.Group, joining, reject, func(t turn) (machine.Step, error) {
 		if err := t.admit(request, client.Principal, request.MemberEpoch == 0); err != nil {
 			return machine.Step{}, err
 		}
@@ -69,15 +69,15 @@ func problem(err error) *string {
 // ConsumerDescribe describes a group of the consumer protocol. The answer is a ConsumerGroupDescribeResponse with that
 // group.
 func (c *Coordinator) ConsumerDescribe(id string) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		described := kmsg.NewConsumerGroupDescribeResponseGroup()
 		described.Group, described.ErrorCode, described.ErrorMessage = id, int16(errorCode(err)), problem(err)
 		return describedConsumers(described)
 	}
 	if id == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(id, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(id, reject, func(t turn) (machine.Step, error) {
 		group, ok := t.slot.group.(*consumer.Group)
 		if !ok {
 			return machine.Step{}, noConsumerGroup(id)

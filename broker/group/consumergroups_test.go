@@ -100,9 +100,9 @@ func TestARetriedHeartbeatWaitsUntilItsAssignmentIsCommitted(t *testing.T) {
 // What is answered is committed, and what cannot be written has not happened.
 func TestAConsumerGroupIsWhatItsJournalSays(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		h.journal.refused = kafka.NotEnoughReplicas
+		h.journal.rejected = kafka.NotEnoughReplicas
 		h.expectCode("refused", h.beat("g", "m", 0).ErrorCode, kafka.CoordinatorNotAvailable)
-		h.journal.refused = nil
+		h.journal.rejected = nil
 		h.expectCode("there is no group", h.beat("g", "m", 2).ErrorCode, kafka.GroupIDNotFound)
 
 		h.journal.hold()
@@ -115,10 +115,10 @@ func TestAConsumerGroupIsWhatItsJournalSays(t *testing.T) {
 		h.journal.release()
 		h.expectCode("committed", answered[*kmsg.ConsumerGroupHeartbeatResponse](h, waiting).ErrorCode, kafka.None)
 
-		h.journal.refused = kafka.NotEnoughReplicas
+		h.journal.rejected = kafka.NotEnoughReplicas
 		h.expectCode("another is refused", h.beat("g", "other", 0).ErrorCode, kafka.CoordinatorNotAvailable)
 		h.expectCode("leaving is refused", h.beat("g", "m", -1).ErrorCode, kafka.CoordinatorNotAvailable)
-		h.journal.refused = nil
+		h.journal.rejected = nil
 		h.expectCode("it is still there", h.beat("g", "m", 2).ErrorCode, kafka.None)
 		if described := h.describeConsumers("g"); len(described.Members) != 1 || described.Epoch != 2 {
 			t.Errorf("described: %+v", described)
@@ -132,7 +132,7 @@ func TestAnExpiredMemberIsRemovedWithABackoffWhileAppendsFail(t *testing.T) {
 		reject := func(err error) (rejections int) {
 			h.journal.mu.Lock()
 			defer h.journal.mu.Unlock()
-			h.journal.refused = err
+			h.journal.rejected = err
 			return h.journal.rejections
 		}
 		h.expectCode("joined", h.beat("g", "m", 0).ErrorCode, kafka.None)

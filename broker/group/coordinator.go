@@ -124,8 +124,8 @@ func (c *Coordinator) clean(ctx context.Context) {
 	}
 }
 
-// refusal makes the answer of an API that says that nothing came of a request.
-type refusal func(err error) kmsg.Response
+// rejection makes the answer of an API that says that nothing came of a request.
+type rejection func(err error) kmsg.Response
 
 // turn is a request's turn at its group: the shard's lock is held.
 type turn struct {
@@ -137,26 +137,26 @@ type turn struct {
 
 // serve gives a request its turn. The event says what is to be done: a step, in which it or a later event answers the
 // waiter, or an error, of which refuse makes the answer.
-func (c *Coordinator) serve(groupID string, refuse refusal, event func(turn) (machine.Step, error)) *Answer {
+func (c *Coordinator) serve(groupID string, reject rejection, event func(turn) (machine.Step, error)) *Answer {
 	shard, err := c.runtime.Find(groupID)
 	if err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	shard.Lock()
 	defer shard.Unlock()
 	if err := shard.Serving(); err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	r := shard.State.(*registry)
 	s, err := r.find(groupID)
 	if err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	answer := coordinator.NewPromise[kmsg.Response]()
-	waiter := r.wait(answer, refuse)
+	waiter := r.wait(answer, reject)
 	step, err := event(turn{registry: r, slot: s, waiter: waiter, now: time.Now()})
 	if err != nil {
-		r.take(waiter).refuse(err)
+		r.take(waiter).reject(err)
 		step = machine.Step{}
 	}
 	r.carryOut(s, step)

@@ -22,15 +22,15 @@ const consumerProtocol = "consumer"
 
 // DeleteOffsets removes committed offsets of topics that no member reads. The topics exist.
 func (c *Coordinator) DeleteOffsets(request *kmsg.OffsetDeleteRequest) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrOffsetDeleteResponse()
 		response.ErrorCode = int16(errorCode(err))
 		return response
 	}
 	if request.Group == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(request.Group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(request.Group, reject, func(t turn) (machine.Step, error) {
 		group := t.slot.group
 		if group == nil || t.slot.isShare() {
 			return machine.Step{}, kafka.GroupIDNotFound
@@ -109,11 +109,11 @@ func (t turn) offsetTombstone(topic string, partition int32) ([]coordinator.Reco
 
 // Delete removes a group that has no members, with its offsets. The answer is a DeleteGroupsResponse with that group.
 func (c *Coordinator) Delete(group string) *Answer {
-	refuse := func(err error) kmsg.Response { return deleted(group, errorCode(err)) }
-	return c.serve(group, refuse, func(t turn) (machine.Step, error) {
+	reject := func(err error) kmsg.Response { return deleted(group, errorCode(err)) }
+	return c.serve(group, reject, func(t turn) (machine.Step, error) {
 		switch {
 		case t.slot.group == nil && t.slot.inFlight > 0: // an earlier deletion is not committed yet
-			t.replyAfter(t.slot, t.slot.awaited, t.owe(t.reply(refuse(kafka.GroupIDNotFound)).Replies))
+			t.replyAfter(t.slot, t.slot.awaited, t.owe(t.reply(reject(kafka.GroupIDNotFound)).Replies))
 			return machine.Step{}, nil
 		case t.slot.group == nil:
 			return machine.Step{}, kafka.GroupIDNotFound
@@ -127,13 +127,13 @@ func (c *Coordinator) Delete(group string) *Answer {
 		asked := t.take(t.waiter)
 		err = t.remove(t.slot, keys, func(err error) {
 			if err != nil {
-				asked.refuse(err)
+				asked.reject(err)
 				return
 			}
 			asked.answer.Resolve(deleted(group, kafka.None))
 		})
 		if err != nil {
-			asked.refuse(err)
+			asked.reject(err)
 			return machine.Step{}, nil
 		}
 		t.hurry(asked)
@@ -211,7 +211,7 @@ func (r *registry) forget(s *slot) {
 // errFound ends a look at the view early.
 var errFound = errors.New("found")
 
-// hasPrefix tells whether the view has a record whose key begins with prefix.
+// hasPrefix reports whether the view has a record whose key begins with prefix.
 func hasPrefix(shard *coordinator.Shard, prefix []byte) (bool, error) {
 	err := shard.Scan(prefix, func([]byte, coordinator.Entry) error { return errFound })
 	if errors.Is(err, errFound) {

@@ -78,7 +78,7 @@ func (r *registry) expire(s *slot, now time.Time) error {
 	return r.removeOffsets(s, gone)
 }
 
-// expired tells whether an offset's time is over. A client may have said until when it is to be kept; else it is kept
+// expired reports whether an offset's time is over. A client may have said until when it is to be kept; else it is kept
 // for the retention from the moment at which its group became empty, or from its commit if nobody knows that moment or
 // the commit is later and the group one of KIP-848.
 func expired(expiry machine.Expiry, topic string, value *kmsg.OffsetCommitValue, retention time.Duration,

@@ -73,12 +73,12 @@ func (m *member) sync() {
 
 // event lets something happen to a group of the classic protocol, which is made if it does not exist.
 func (h *harness) event(group string, event func(turn, *classic.Group) machine.Step) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrHeartbeatResponse()
 		response.ErrorCode = int16(errorCode(err))
 		return response
 	}
-	return h.coordinator.serve(group, refuse, func(t turn) (machine.Step, error) {
+	return h.coordinator.serve(group, reject, func(t turn) (machine.Step, error) {
 		if t.slot.group == nil {
 			t.put(t.slot, classic.New(group, h.coordinator.options.Config.Classic, t.now))
 		}

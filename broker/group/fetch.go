@@ -25,8 +25,8 @@ func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable b
 }
 
 func (c *Coordinator) fetchStored(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
-	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
-	return c.serve(asked.Group, refuse, func(t turn) (machine.Step, error) {
+	reject := func(err error) kmsg.Response { return FetchRejected(asked.Group, errorCode(err)) }
+	return c.serve(asked.Group, reject, func(t turn) (machine.Step, error) {
 		if err := t.checkRenamed(asked); err != nil {
 			return machine.Step{}, err
 		}
@@ -52,7 +52,7 @@ func (c *Coordinator) fetchStored(asked *kmsg.OffsetFetchRequestGroup, requireSt
 				response, err = t.fetch(asked, requireStable)
 			}
 			if err != nil {
-				waiter.refuse(err)
+				waiter.reject(err)
 				return
 			}
 			waiter.answer.Resolve(response)
@@ -135,7 +135,7 @@ func (r *registry) fetchOne(key records.Key, topic kafka.TopicID, requireStable 
 	return answer, nil
 }
 
-// differ tells whether two topic ids are of different topics: one that is not known is of any.
+// differ reports whether two topic ids are of different topics: one that is not known is of any.
 func differ(a, b kafka.TopicID) bool {
 	return a != b && a != kafka.TopicID{} && b != kafka.TopicID{}
 }
@@ -203,11 +203,11 @@ func fillOffset(answer *kmsg.OffsetFetchResponseGroupTopicPartition, value *kmsg
 	answer.Offset, answer.LeaderEpoch, answer.Metadata = value.Offset, max(value.LeaderEpoch, -1), &value.Metadata
 }
 
-// FetchRefused is the answer for a group as a whole.
-func FetchRefused(group string, code kafka.Errno) *kmsg.OffsetFetchResponse {
-	refused := kmsg.NewOffsetFetchResponseGroup()
-	refused.Group, refused.ErrorCode = group, int16(code)
+// FetchRejected is the answer for a group as a whole.
+func FetchRejected(group string, code kafka.Errno) *kmsg.OffsetFetchResponse {
+	rejected := kmsg.NewOffsetFetchResponseGroup()
+	rejected.Group, rejected.ErrorCode = group, int16(code)
 	response := kmsg.NewPtrOffsetFetchResponse()
-	response.Groups = []kmsg.OffsetFetchResponseGroup{refused}
+	response.Groups = []kmsg.OffsetFetchResponseGroup{rejected}
 	return response
 }

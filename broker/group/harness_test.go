@@ -34,13 +34,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type memoryJournal struct {
 	advanced func()
 
-	mu      sync.Mutex // guards the fields below
-	data    []byte
-	ends    []int // of the batches in data
-	end     int64
-	high    int64
-	held    bool
-	refused error
+	mu       sync.Mutex // guards the fields below
+	data     []byte
+	ends     []int // of the batches in data
+	end      int64
+	high     int64
+	held     bool
+	rejected error
 	// rejections counts the appends that got the error refused. After maxRejections they succeed, so that a test of a
 	// busy loop ends.
 	rejections int
@@ -62,9 +62,9 @@ func (j *memoryJournal) append(batch record.Batch) (int64, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	const maxRejections = 1000
-	if j.refused != nil && j.rejections < maxRejections {
+	if j.rejected != nil && j.rejections < maxRejections {
 		j.rejections++
-		return 0, j.refused
+		return 0, j.rejected
 	}
 	batch.SetBaseOffset(j.end)
 	batch.SetLeaderEpoch(1)

@@ -47,7 +47,7 @@ func (r *registry) expireHurried() {
 	}
 	now := time.Now()
 	for h.forgetAnswered(); len(h.queue) > 0 && !now.Before(h.queue[0].at); h.forgetAnswered() {
-		h.queue[0].asked.refuse(kafka.CoordinatorNotAvailable)
+		h.queue[0].asked.reject(kafka.CoordinatorNotAvailable)
 	}
 	if len(h.queue) > 0 {
 		h.timer.Reset(h.queue[0].at.Sub(now))

@@ -40,10 +40,10 @@ func sourceTopics(request *kmsg.StreamsGroupHeartbeatRequest) (topics []string) 
 // serveHeartbeat is serve, but rejects a joining member while its offsets wait for a link. With the consumer and
 // streams protocols, Java's client repeats a heartbeat without a limit, but fails after a minute of OffsetFetch.
 func (c *Coordinator) serveHeartbeat(group string, joining *kmsg.OffsetFetchRequestGroup,
-	refuse func(error) kmsg.Response, do func(turn) (machine.Step, error),
+	reject func(error) kmsg.Response, do func(turn) (machine.Step, error),
 ) *Answer {
 	if joining == nil {
-		return c.serve(group, refuse, do)
+		return c.serve(group, reject, do)
 	}
 	var lookup Lookup
 	copying, err := c.StartCopy(group)
@@ -51,10 +51,10 @@ func (c *Coordinator) serveHeartbeat(group string, joining *kmsg.OffsetFetchRequ
 		lookup, err = copying.lookupFor(joining)
 	}
 	if err != nil || lookup.Topics == nil {
-		return c.serve(group, refuse, do)
+		return c.serve(group, reject, do)
 	}
 	answer := coordinator.NewPromise[kmsg.Response]()
-	retry := refuse(fmt.Errorf("the group's offsets wait for a link, see `firn link status`: %w",
+	retry := reject(fmt.Errorf("the group's offsets wait for a link, see `firn link status`: %w",
 		kafka.CoordinatorLoadInProgress))
 	lookup.Members, lookup.Joins = true, true
 	started := c.options.Links.LookUp(lookup, func(ctx context.Context, _ []SourceOffset, err error) {
@@ -62,7 +62,7 @@ func (c *Coordinator) serveHeartbeat(group string, joining *kmsg.OffsetFetchRequ
 			answer.Resolve(retry)
 			return
 		}
-		joined := c.serve(group, refuse, do)
+		joined := c.serve(group, reject, do)
 		select {
 		case <-ctx.Done():
 			answer.Resolve(retry)

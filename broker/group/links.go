@@ -90,14 +90,14 @@ func (t turn) unknownMember(notFound error) error {
 
 // fetchLinked is Fetch after a fresh copy of the offsets that still follow a source. No lock is held meanwhile.
 func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *Answer {
-	refuse := func(err error) kmsg.Response { return FetchRefused(asked.Group, errorCode(err)) }
+	reject := func(err error) kmsg.Response { return FetchRejected(asked.Group, errorCode(err)) }
 	copying, err := c.StartCopy(asked.Group)
 	if err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	lookup, err := copying.lookupFor(asked)
 	if err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	if asked.Topics != nil && lookup.Topics == nil {
 		return c.fetchStored(asked, requireStable)
@@ -112,13 +112,13 @@ func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireSt
 		}
 		// A client that does not ask for stable offsets may not know UNSTABLE_OFFSET_COMMIT.
 		if mustWait || asked.Topics != nil && (err != nil || len(result.Pending) > 0 && !requireStable) {
-			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
+			answer.Resolve(reject(kafka.CoordinatorLoadInProgress))
 			return
 		}
 		stored := c.fetchStored(asked, requireStable)
 		select {
 		case <-ctx.Done():
-			answer.Resolve(refuse(kafka.CoordinatorLoadInProgress))
+			answer.Resolve(reject(kafka.CoordinatorLoadInProgress))
 		case <-stored.Done():
 			response := stored.Value().(*kmsg.OffsetFetchResponse)
 			if addUnstored(&response.Groups[0], result.unstored); requireStable {
@@ -133,7 +133,7 @@ func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireSt
 	case asked.Topics == nil:
 		return c.fetchStored(asked, requireStable)
 	}
-	return coordinator.Resolved(refuse(kafka.CoordinatorLoadInProgress))
+	return coordinator.Resolved(reject(kafka.CoordinatorLoadInProgress))
 }
 
 // lookupFor selects the requested topics in which the group still follows a source.

@@ -37,7 +37,7 @@ func (c *Coordinator) List(request *kmsg.ListGroupsRequest) *kmsg.ListGroupsResp
 	return response
 }
 
-// matches tells whether a filter, which is empty for all, has a value in any case.
+// matches reports whether a filter, which is empty for all, has a value in any case.
 func matches(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(one string) bool {
 		return strings.EqualFold(strings.TrimSpace(one), value)
@@ -163,12 +163,12 @@ const groupErrorFrom = 6
 
 // Describe describes a group of the classic protocol. The answer is a DescribeGroupsResponse with that group.
 func (c *Coordinator) Describe(group string, version int16) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		described := kmsg.NewDescribeGroupsResponseGroup()
 		described.Group, described.ErrorCode = group, int16(errorCode(err))
 		return describedGroup(described)
 	}
-	return c.serve(group, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(group, reject, func(t turn) (machine.Step, error) {
 		described := kmsg.NewDescribeGroupsResponseGroup()
 		described.Group, described.State = group, string(classic.Dead)
 		problem := fmt.Sprintf("Group %s not found.", group)

@@ -129,11 +129,11 @@ func TestACommitThatCannotBeWrittenIsRefused(t *testing.T) {
 			kafka.NotEnoughReplicas:   kafka.CoordinatorNotAvailable,
 			kafka.MessageTooLarge:     kafka.UnknownServerError,
 		} {
-			h.journal.refused = problem
+			h.journal.rejected = problem
 			if got := h.commit(commitRequest("g", a(0, 5))); got[0] != want {
 				t.Errorf("after %v the client is told %v, want %v", problem.Name(), got[0].Name(), want.Name())
 			}
-			h.journal.refused = nil
+			h.journal.rejected = nil
 		}
 		h.expect("g", a(0, 0), none)
 	})

@@ -55,16 +55,16 @@ type slot struct {
 
 // waiting is a request without an answer.
 type waiting struct {
-	answer  *Answer
-	refusal refusal
+	answer    *Answer
+	rejection rejection
 }
 
-func (w waiting) refuse(err error) { w.answer.Resolve(w.refusal(err)) }
+func (w waiting) reject(err error) { w.answer.Resolve(w.rejection(err)) }
 
 // wait draws a waiter for a request.
-func (r *registry) wait(answer *Answer, refuse refusal) machine.Waiter {
+func (r *registry) wait(answer *Answer, reject rejection) machine.Waiter {
 	r.lastWaiter++
-	r.waiting[r.lastWaiter] = waiting{answer, refuse}
+	r.waiting[r.lastWaiter] = waiting{answer, reject}
 	return r.lastWaiter
 }
 
@@ -142,6 +142,6 @@ func (r *registry) end() {
 		}
 	}
 	for waiter := range r.waiting {
-		r.take(waiter).refuse(kafka.NotCoordinator)
+		r.take(waiter).reject(kafka.NotCoordinator)
 	}
 }

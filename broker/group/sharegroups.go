@@ -50,11 +50,11 @@ func (t turn) shareGroup(create bool) (*share.Group, error) {
 
 // serveShare is serve for share groups, whose events append their own records. The response waits for all records of
 // the group, also earlier ones, because it reflects them.
-func (c *Coordinator) serveShare(id string, refuse refusal, event func(turn) (kmsg.Response, error)) *Answer {
+func (c *Coordinator) serveShare(id string, reject rejection, event func(turn) (kmsg.Response, error)) *Answer {
 	if id == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(id, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(id, reject, func(t turn) (machine.Step, error) {
 		response, err := event(t)
 		if err != nil || t.slot.inFlight == 0 {
 			return t.reply(response), err
@@ -88,13 +88,13 @@ func (r *registry) stateEpoch() int32 { return int32(r.shard.End()%math.MaxInt32
 
 // ShareHeartbeat serves ShareGroupHeartbeat. The first member creates the group.
 func (c *Coordinator) ShareHeartbeat(request *kmsg.ShareGroupHeartbeatRequest, client machine.Client) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: int16(errorCode(err)), ErrorMessage: problem(err)}
 	}
 	if err := share.CheckHeartbeat(request); err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
-	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
+	return c.serveShare(request.GroupID, reject, func(t turn) (kmsg.Response, error) {
 		if err := t.admit(request, client.Principal, request.MemberEpoch == membership.JoinEpoch); err != nil {
 			return nil, err
 		}
@@ -122,12 +122,12 @@ func (c *Coordinator) ShareDescribe(id string) *Answer {
 	respond := func(group ...kmsg.ShareGroupDescribeResponseGroup) kmsg.Response {
 		return &kmsg.ShareGroupDescribeResponse{Groups: group}
 	}
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		return respond(kmsg.ShareGroupDescribeResponseGroup{
 			GroupID: id, ErrorCode: int16(errorCode(err)), ErrorMessage: problem(err),
 		})
 	}
-	return c.serveShare(id, refuse, func(t turn) (kmsg.Response, error) {
+	return c.serveShare(id, reject, func(t turn) (kmsg.Response, error) {
 		group, err := t.shareGroup(false)
 		if err != nil {
 			return nil, err

@@ -221,11 +221,11 @@ func TestFailedAppendLeavesShareGroupUnchanged(t *testing.T) {
 	withQueue(t, func(q queue) {
 		q.beat("m", 0, kafka.None, "a")
 		epoch, before := q.open(1, kafka.None).StateEpoch, q.described()
-		q.journal.refused = kafka.NotEnoughReplicas
+		q.journal.rejected = kafka.NotEnoughReplicas
 		q.beat("n", 0, kafka.CoordinatorNotAvailable, "a", "b")
 		q.beat("m", -1, kafka.CoordinatorNotAvailable)
 		q.written(q.write(epoch, 1, 10), kafka.CoordinatorNotAvailable)
-		q.journal.refused = nil
+		q.journal.rejected = nil
 		if after := q.described(); !reflect.DeepEqual(after, before) || q.open(1, kafka.None).StartOffset != -1 {
 			q.t.Errorf("%+v, want %+v and no start offset", after, before)
 		}

@@ -27,10 +27,10 @@ func (t turn) emptyShareGroup(create bool) (*share.Group, error) {
 // ResetShareStates replaces states of a share group without members, and creates the group if necessary. The response
 // is an AlterShareGroupOffsetsResponse without topics.
 func (c *Coordinator) ResetShareStates(id string, partitions []sharestate.Partition) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		return &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: int16(errorCode(err)), ErrorMessage: problem(err)}
 	}
-	return c.serveShare(id, refuse, func(t turn) (kmsg.Response, error) {
+	return c.serveShare(id, reject, func(t turn) (kmsg.Response, error) {
 		group, err := t.emptyShareGroup(true)
 		if err != nil {
 			return nil, err
@@ -46,10 +46,10 @@ func (c *Coordinator) ResetShareStates(id string, partitions []sharestate.Partit
 // DeleteShareStates deletes the states of a share group without members in those topics that have no error yet. The
 // response is a DeleteShareGroupOffsetsResponse with the topics.
 func (c *Coordinator) DeleteShareStates(id string, topics []kmsg.DeleteShareGroupOffsetsResponseTopic) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: int16(errorCode(err)), ErrorMessage: problem(err)}
 	}
-	return c.serveShare(id, refuse, func(t turn) (kmsg.Response, error) {
+	return c.serveShare(id, reject, func(t turn) (kmsg.Response, error) {
 		if _, err := t.emptyShareGroup(false); err != nil {
 			return nil, err
 		}

@@ -54,9 +54,9 @@ func (c stateChanges) store(t turn) error {
 // ReadShareState serves ReadShareGroupState, with which a leader opens partitions (sharestate.State.Open). A partition
 // that the group was never assigned gets UNKNOWN_TOPIC_OR_PARTITION.
 func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *Answer {
-	refuse := func(err error) kmsg.Response { return ReadShareStateRefused(request, errorCode(err)) }
-	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
-		changes, response := t.stateChanges(kafka.UnknownTopicOrPartition), ReadShareStateRefused(request, kafka.None)
+	reject := func(err error) kmsg.Response { return ReadShareStateRejected(request, errorCode(err)) }
+	return c.serveShare(request.GroupID, reject, func(t turn) (kmsg.Response, error) {
+		changes, response := t.stateChanges(kafka.UnknownTopicOrPartition), ReadShareStateRejected(request, kafka.None)
 		sourceStarts, lookup := sync.OnceValues(t.sourceStarts), Lookup{Group: request.GroupID, Share: true}
 		for i, topic := range request.Topics {
 			for j, p := range topic.Partitions {
@@ -130,9 +130,9 @@ func inheritStart(state sharestate.State, tp kafka.TopicIDPartition, sourceStart
 
 // WriteShareState serves WriteShareGroupState, which merges a leader's changes (sharestate.State.Merge).
 func (c *Coordinator) WriteShareState(request *kmsg.WriteShareGroupStateRequest) *Answer {
-	refuse := func(err error) kmsg.Response { return WriteShareStateRefused(request, errorCode(err)) }
-	return c.serveShare(request.GroupID, refuse, func(t turn) (kmsg.Response, error) {
-		changes, response := t.stateChanges(kafka.FencedStateEpoch), WriteShareStateRefused(request, kafka.None)
+	reject := func(err error) kmsg.Response { return WriteShareStateRejected(request, errorCode(err)) }
+	return c.serveShare(request.GroupID, reject, func(t turn) (kmsg.Response, error) {
+		changes, response := t.stateChanges(kafka.FencedStateEpoch), WriteShareStateRejected(request, kafka.None)
 		for i, topic := range request.Topics {
 			for j, p := range topic.Partitions {
 				tp, result := kafka.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}, &response.Topics[i].Partitions[j]
@@ -165,8 +165,8 @@ func rangesOf(batches []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch
 	return ranges
 }
 
-// ReadShareStateRefused returns a response with the same code for each partition.
-func ReadShareStateRefused(request *kmsg.ReadShareGroupStateRequest, code kafka.Errno,
+// ReadShareStateRejected returns a response with the same code for each partition.
+func ReadShareStateRejected(request *kmsg.ReadShareGroupStateRequest, code kafka.Errno,
 ) *kmsg.ReadShareGroupStateResponse {
 	response := kmsg.NewPtrReadShareGroupStateResponse()
 	for _, asked := range request.Topics {
@@ -180,8 +180,8 @@ func ReadShareStateRefused(request *kmsg.ReadShareGroupStateRequest, code kafka.
 	return response
 }
 
-// WriteShareStateRefused returns a response with the same code for each partition.
-func WriteShareStateRefused(request *kmsg.WriteShareGroupStateRequest, code kafka.Errno,
+// WriteShareStateRejected returns a response with the same code for each partition.
+func WriteShareStateRejected(request *kmsg.WriteShareGroupStateRequest, code kafka.Errno,
 ) *kmsg.WriteShareGroupStateResponse {
 	response := kmsg.NewPtrWriteShareGroupStateResponse()
 	for _, asked := range request.Topics {

@@ -83,7 +83,7 @@ func fetchInherited(asked *kmsg.OffsetFetchRequestGroup, commits []Committed) *k
 		last := &topics[len(topics)-1]
 		last.Partitions = append(last.Partitions, commit.Partition)
 	}
-	response := FetchRefused(asked.Group, kafka.None)
+	response := FetchRejected(asked.Group, kafka.None)
 	for _, topic := range topics {
 		answers := kmsg.OffsetFetchResponseGroupTopic{Topic: topic.Topic, TopicID: topic.TopicID}
 		for _, partition := range topic.Partitions {

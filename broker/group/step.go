@@ -98,7 +98,7 @@ func (r *registry) durable(s *slot, step machine.Step, replies []owed, err error
 	}
 	for _, one := range replies {
 		if err != nil {
-			one.refuse(err)
+			one.reject(err)
 			continue
 		}
 		one.answer.Resolve(one.reply.Response)
@@ -137,7 +137,7 @@ func (r *registry) settle(s *slot) {
 	}
 }
 
-// idle tells whether a group has no members and waits for nothing: the view will say the same of it.
+// idle reports whether a group has no members and waits for nothing: the view will say the same of it.
 func (s *slot) idle() bool {
 	_, waits := s.group.NextDeadline()
 	return !waits && s.group.Summary().Empty

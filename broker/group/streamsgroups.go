@@ -31,17 +31,17 @@ func (c *Coordinator) newStreamsGroup(id string) *streams.Group {
 // StreamsHeartbeat serves StreamsGroupHeartbeat with a *streams.Response. The first member creates the group, or
 // converts an empty classic group, which keeps its offsets.
 func (c *Coordinator) StreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatRequest, client machine.Client) *Answer {
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		response := streams.NewResponse()
 		response.ErrorCode, response.ErrorMessage = int16(errorCode(err)), problem(err)
 		return response
 	}
 	h, err := streams.ParseHeartbeat(request, client)
 	if err != nil {
-		return coordinator.Resolved(refuse(err))
+		return coordinator.Resolved(reject(err))
 	}
 	joining := c.joining(request.Group, request.MemberEpoch, sourceTopics(request))
-	return c.serveHeartbeat(request.Group, joining, refuse, func(t turn) (machine.Step, error) {
+	return c.serveHeartbeat(request.Group, joining, reject, func(t turn) (machine.Step, error) {
 		if err := t.admit(request, client.Principal, request.MemberEpoch == membership.JoinEpoch); err != nil {
 			return machine.Step{}, err
 		}
@@ -75,15 +75,15 @@ func (c *Coordinator) StreamsDescribe(id string, withStatus bool) *Answer {
 	respond := func(group kmsg.StreamsGroupDescribeResponseGroup) kmsg.Response {
 		return &kmsg.StreamsGroupDescribeResponse{Groups: []kmsg.StreamsGroupDescribeResponseGroup{group}}
 	}
-	refuse := func(err error) kmsg.Response {
+	reject := func(err error) kmsg.Response {
 		described := kmsg.NewStreamsGroupDescribeResponseGroup()
 		described.Group, described.ErrorCode, described.ErrorMessage = id, int16(errorCode(err)), problem(err)
 		return respond(described)
 	}
 	if id == "" {
-		return coordinator.Resolved(refuse(kafka.InvalidGroupID))
+		return coordinator.Resolved(reject(kafka.InvalidGroupID))
 	}
-	return c.serve(id, refuse, func(t turn) (machine.Step, error) {
+	return c.serve(id, reject, func(t turn) (machine.Step, error) {
 		group, ok := t.slot.group.(*streams.Group)
 		if !ok {
 			return machine.Step{}, noStreamsGroup(id)

@@ -162,7 +162,7 @@ func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]by
 	return found, kept, nil
 }
 
-// orphaned tells whether an offset was committed to a topic that is gone, also if there is another of its name. The
+// orphaned reports whether an offset was committed to a topic that is gone, also if there is another of its name. The
 // name decides where the topic's id is not known.
 func (c *Coordinator) orphaned(key records.Key, topic kafka.TopicID) bool {
 	topics := c.options.Cluster.Topics()

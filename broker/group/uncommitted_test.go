@@ -142,7 +142,7 @@ func TestADowngradeRebalancesUnreconciledMembersAlsoAfterAFailOver(t *testing.T)
 func TestAReplacementRejoinsIfItsDowngradeCannotBeWritten(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		c := h.mixedGroup()
-		h.journal.refused = kafka.NotEnoughReplicas
+		h.journal.rejected = kafka.NotEnoughReplicas
 		joined := answered[*kmsg.JoinGroupResponse](h, h.sendJoin(joiningStatic("g", "s")))
 		h.expectCode("the replacement", joined.ErrorCode, kafka.RebalanceInProgress)
 		h.expectCode("the other member", int16(h.heartbeat("g", c)), kafka.None)

@@ -46,7 +46,7 @@ func (e *entry[K]) register(keys []K) {
 	}
 }
 
-// wake leaves a note and, unless somebody else runs the entry, works on it. It tells whether this call has completed
+// wake leaves a note and, unless somebody else runs the entry, works on it. It reports whether this call has completed
 // the operation.
 func (e *entry[K]) wake(note uint32) bool {
 	for {

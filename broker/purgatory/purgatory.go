@@ -11,7 +11,7 @@ import (
 // once TryComplete has returned true or Expire has been called. They must not wait, and must not take a lock that
 // whoever calls Watch or Check holds.
 type Operation interface {
-	// TryComplete completes the operation if its condition holds, and tells whether it did.
+	// TryComplete completes the operation if its condition holds, and reports whether it did.
 	TryComplete() bool
 	// Expire completes the operation because its time is over, or because the purgatory closes.
 	Expire()
@@ -58,7 +58,7 @@ func New[K comparable]() *Purgatory[K] {
 // Watch lets an operation wait on keys until Check of one of them completes it, or until the timeout expires it. It is
 // tried first, and again once it can be found by Check, so a condition that comes true meanwhile is not missed. An
 // operation whose timeout is zero or less, or that comes after Close, does not wait: it completes or expires at once.
-// Watch tells whether the operation was over when it returned.
+// Watch reports whether the operation was over when it returned.
 func (p *Purgatory[K]) Watch(op Operation, timeout time.Duration, keys ...K) bool {
 	if op.TryComplete() {
 		return true
@@ -91,7 +91,7 @@ func (p *Purgatory[K]) Check(key K) int {
 	return completed
 }
 
-// Watched tells whether any operation waits on a key.
+// Watched reports whether any operation waits on a key.
 func (p *Purgatory[K]) Watched(key K) bool {
 	hash := maphash.Comparable(p.seed, key)
 	if p.filter[hash%filterSlots].Load() == 0 {

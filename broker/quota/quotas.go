@@ -69,7 +69,7 @@ func (q *Quotas) Apply(img *image.Image, delta image.Delta) {
 	q.active.Store(img.QuotaCount() > 0)
 }
 
-// Active tells whether anybody has a quota. Nil Quotas have none.
+// Active reports whether anybody has a quota. Nil Quotas have none.
 func (q *Quotas) Active() bool { return q != nil && q.active.Load() }
 
 // Connect counts a new connection of an address. Above 0, the result says that the connection is over the quota, and

@@ -47,7 +47,7 @@ func TestChecksumIsThatOfTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// lz4Comparison decodes a block into so much room, beside the library, and tells whether both accept it.
+// lz4Comparison decodes a block into so much room, beside the library, and reports whether both accept it.
 func lz4Comparison(tb testing.TB) func(t *testing.T, block []byte, room int) bool {
 	input, output, want := newFenced(tb), newFenced(tb), make([]byte, fencedBytes)
 	return func(t *testing.T, block []byte, room int) bool {

@@ -175,13 +175,13 @@ func (b Batch) TimestampType() TimestampType {
 	return CreateTime
 }
 
-// IsTransactional tells whether the batch belongs to a transaction.
+// IsTransactional reports whether the batch belongs to a transaction.
 func (b Batch) IsTransactional() bool { return b.Attributes()&transactionalBit != 0 }
 
-// IsControl tells whether the batch holds control records, which consumers skip.
+// IsControl reports whether the batch holds control records, which consumers skip.
 func (b Batch) IsControl() bool { return b.Attributes()&controlBit != 0 }
 
-// HasDeleteHorizon tells whether BaseTimestamp is the time from which tombstones may be removed (KIP-534).
+// HasDeleteHorizon reports whether BaseTimestamp is the time from which tombstones may be removed (KIP-534).
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&deleteHorizonBit != 0 }
 
 // LastOffsetDelta is LastOffset less BaseOffset.
@@ -196,7 +196,7 @@ func (b Batch) MaxTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atM
 // ProducerID is the id of an idempotent or transactional producer, else NoProducerID.
 func (b Batch) ProducerID() int64 { return int64(binary.BigEndian.Uint64(b[atProducerID:])) }
 
-// HasProducerID tells whether the producer is idempotent or transactional.
+// HasProducerID reports whether the producer is idempotent or transactional.
 func (b Batch) HasProducerID() bool { return b.ProducerID() > NoProducerID }
 
 // ProducerEpoch is the epoch of the producer id.
@@ -254,7 +254,7 @@ func (b Batch) computeCRC() uint32 { return UpdateCRC(0, b[atAttributes:]) }
 // updateCRC must follow every change to a covered field.
 func (b Batch) updateCRC() { binary.BigEndian.PutUint32(b[atCRC:], b.computeCRC()) }
 
-// setTimestamps replaces type and max timestamp; it tells whether that changed anything, in which case the checksum
+// setTimestamps replaces type and max timestamp; it reports whether that changed anything, in which case the checksum
 // is to be computed again. Attributes that have no meaning yet are cleared on the way, as Kafka does.
 func (b Batch) setTimestamps(kind TimestampType, maxTimestamp int64) (changed bool) {
 	if b.TimestampType() == kind && b.MaxTimestamp() == maxTimestamp {

@@ -15,7 +15,7 @@ type recordCheck struct {
 	index             int32 // of the next record
 	maxTimestamp      int64
 	maxTimestampIndex int32
-	refusals          *InvalidRecordsError // nil as long as no record is refused
+	rejections        *InvalidRecordsError // nil as long as no record is refused
 }
 
 func newRecordCheck(b Batch, opts Options) recordCheck {
@@ -56,9 +56,9 @@ func (c *recordCheck) record(offsetDelta int32, timestampDelta int64, hasKey boo
 		c.maxTimestamp, c.maxTimestampIndex = timestamp, c.index
 	}
 	if c.requireKeys && !hasKey {
-		c.refuse(kafka.InvalidRecord, "a compacted topic does not accept records without a key")
+		c.reject(kafka.InvalidRecord, "a compacted topic does not accept records without a key")
 	} else if !c.inBounds(timestamp) {
-		c.refuse(kafka.InvalidTimestamp, c.outOfBounds(timestamp))
+		c.reject(kafka.InvalidTimestamp, c.outOfBounds(timestamp))
 	}
 	c.index++
 	return nil
@@ -73,24 +73,24 @@ func (c *recordCheck) outOfBounds(timestamp int64) string {
 	return fmt.Sprintf("timestamp %d is not between %d and %d", timestamp, c.oldest, c.newest)
 }
 
-// refuse notes the current record. One bad timestamp makes the whole answer INVALID_TIMESTAMP, as with Kafka.
-func (c *recordCheck) refuse(code kafka.Errno, message string) {
-	if c.refusals == nil {
-		c.refusals = &InvalidRecordsError{Code: code}
+// reject notes the current record. One bad timestamp makes the whole answer INVALID_TIMESTAMP, as with Kafka.
+func (c *recordCheck) reject(code kafka.Errno, message string) {
+	if c.rejections == nil {
+		c.rejections = &InvalidRecordsError{Code: code}
 	}
 	if code == kafka.InvalidTimestamp {
-		c.refusals.Code = code
+		c.rejections.Code = code
 	}
-	c.refusals.Total++
-	if len(c.refusals.RecordErrors) < maxRecordErrors {
-		c.refusals.RecordErrors = append(c.refusals.RecordErrors, RecordError{BatchIndex: c.index, Message: message})
+	c.rejections.Total++
+	if len(c.rejections.RecordErrors) < maxRecordErrors {
+		c.rejections.RecordErrors = append(c.rejections.RecordErrors, RecordError{BatchIndex: c.index, Message: message})
 	}
 }
 
 // err is the verdict after the last record.
 func (c *recordCheck) err() error {
-	if c.refusals != nil {
-		return c.refusals
+	if c.rejections != nil {
+		return c.rejections
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ const (
 	Zstd   Codec = 4
 )
 
-// Known tells whether Kafka has such a codec: the bits have room for three that do not exist.
+// Known reports whether Kafka has such a codec: the bits have room for three that do not exist.
 func (c Codec) Known() bool { return c >= None && c <= Zstd }
 
 // String prints the name that compression.type uses; None is also called uncompressed there.

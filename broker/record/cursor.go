@@ -76,7 +76,7 @@ func (c *cursor) nextCrossing(record *Record) bool {
 	return c.ok()
 }
 
-// atEnd tells whether nothing follows; false leaves reason or err behind.
+// atEnd reports whether nothing follows; false leaves reason or err behind.
 func (c *cursor) atEnd() bool {
 	if len(c.piece) > 0 {
 		return c.fail(reasonBytesRemain)

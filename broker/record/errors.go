@@ -41,10 +41,10 @@ func (e *InvalidRecordsError) Unwrap() error { return e.Code }
 
 // invalid refuses a batch as a whole.
 func invalid(format string, args ...any) error {
-	return refused(kafka.InvalidRecord, format, args...)
+	return rejected(kafka.InvalidRecord, format, args...)
 }
 
-// refused is an error with a code of Kafka's and a sentence that says what is wrong with this batch.
-func refused(code kafka.Errno, format string, args ...any) error {
+// rejected is an error with a code of Kafka's and a sentence that says what is wrong with this batch.
+func rejected(code kafka.Errno, format string, args ...any) error {
 	return fmt.Errorf("%w (%w)", code, fmt.Errorf(format, args...))
 }

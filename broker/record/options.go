@@ -57,7 +57,7 @@ type Summary struct {
 	Rewritten               bool // the batch is in new memory, encoded again
 }
 
-// recodes tells whether the topic wants another codec than the batch has.
+// recodes reports whether the topic wants another codec than the batch has.
 func (t Target) recodes(b Batch) bool { return t.recode && t.codec != b.Codec() }
 
 // timestampType is what the stored batch has.

@@ -27,7 +27,7 @@ func (v *Validator) recode(b Batch, opts Options) (Batch, Summary, error) {
 	recoded := append(make([]byte, 0, len(b)), b[:HeaderSize]...)
 	recoded, err = compressor.append(recoded, encoded, opts.Target.codec, opts.Target.level)
 	if err != nil {
-		return nil, Summary{}, refused(kafka.UnknownServerError, "compress with %s: %w", opts.Target.codec, err)
+		return nil, Summary{}, rejected(kafka.UnknownServerError, "compress with %s: %w", opts.Target.codec, err)
 	}
 	if len(recoded) > int(opts.MaxBytes) {
 		return nil, Summary{}, tooLarge(len(recoded), opts.MaxBytes)

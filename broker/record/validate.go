@@ -66,7 +66,7 @@ func firstBatch(data []byte) (batch Batch, rest []byte, err error) {
 // checkHeader makes the checks that need no record, cheapest first; the checksum is computed once, here.
 func checkHeader(b Batch, opts Options) error {
 	if codec := b.Codec(); !codec.Known() || codec == Zstd && opts.RequestVersion < zstdSince {
-		return refused(kafka.UnsupportedCompressionType, "%s is not supported in Produce version %d",
+		return rejected(kafka.UnsupportedCompressionType, "%s is not supported in Produce version %d",
 			codec, opts.RequestVersion)
 	}
 	if base := b.BaseOffset(); base != 0 {
@@ -87,7 +87,7 @@ func checkHeader(b Batch, opts Options) error {
 		return invalid("record count %d does not match last offset delta %d", count, last)
 	}
 	if b.TimestampType() == LogAppendTime {
-		return refused(kafka.InvalidTimestamp, "producers may not set the timestamp type LogAppendTime")
+		return rejected(kafka.InvalidTimestamp, "producers may not set the timestamp type LogAppendTime")
 	}
 	return checkProducer(b)
 }
@@ -104,13 +104,13 @@ func checkProducer(b Batch) error {
 		return invalid("producer id %d has sequence %d", b.ProducerID(), b.BaseSequence())
 	}
 	if b.ProducerEpoch() < 0 {
-		return refused(kafka.InvalidProducerEpoch, "producer id %d has epoch %d", b.ProducerID(), b.ProducerEpoch())
+		return rejected(kafka.InvalidProducerEpoch, "producer id %d has epoch %d", b.ProducerID(), b.ProducerEpoch())
 	}
 	return nil
 }
 
 func tooLarge(size int, maxBytes int32) error {
-	return refused(kafka.MessageTooLarge, "the batch has %d bytes, more than max.message.bytes=%d", size, maxBytes)
+	return rejected(kafka.MessageTooLarge, "the batch has %d bytes, more than max.message.bytes=%d", size, maxBytes)
 }
 
 // checkRecords walks over the records, as far as they have to be looked at. Compressed ones are never held as a whole.
@@ -165,7 +165,7 @@ func headerSummary(b Batch, opts Options) (Summary, error) {
 	rules := newRecordCheck(b, opts)
 	for _, timestamp := range [...]int64{b.BaseTimestamp(), b.MaxTimestamp()} {
 		if !rules.inBounds(timestamp) {
-			return Summary{}, refused(kafka.InvalidTimestamp, "%s", rules.outOfBounds(timestamp))
+			return Summary{}, rejected(kafka.InvalidTimestamp, "%s", rules.outOfBounds(timestamp))
 		}
 	}
 	return summary.appended(opts), nil
@@ -181,7 +181,7 @@ func (s Summary) appended(opts Options) Summary {
 
 func undecodable(err error) error {
 	if errors.Is(err, errTooMuch) {
-		return refused(kafka.MessageTooLarge, "%w", err)
+		return rejected(kafka.MessageTooLarge, "%w", err)
 	}
 	return invalid("the records cannot be decompressed: %w", err)
 }

@@ -354,7 +354,7 @@ func TestPD14TimestampsOutOfBoundsAreRefusedByRecord(t *testing.T) {
 		for _, test := range []struct {
 			name       string
 			timestamps []int64
-			refused    []int32
+			rejected   []int32
 		}{
 			{"within the bounds", []int64{now, now - hour, now + 2*hour}, nil},
 			{"no timestamp at all", []int64{NoTimestamp, NoTimestamp}, nil},
@@ -369,17 +369,17 @@ func TestPD14TimestampsOutOfBoundsAreRefusedByRecord(t *testing.T) {
 				builder.Append(timestamp, []byte("k"), nil)
 			}
 			_, _, err := NewValidator().Validate(builder.Build(), opts)
-			if diff := cmp.Diff(test.refused, refusedRecords(err)); diff != "" {
+			if diff := cmp.Diff(test.rejected, rejectedRecords(err)); diff != "" {
 				t.Errorf("%s, %s (-want +got):\n%s", codec, test.name, diff)
 			}
-			if test.refused != nil && kafka.CodeOf(err) != kafka.InvalidTimestamp {
+			if test.rejected != nil && kafka.CodeOf(err) != kafka.InvalidTimestamp {
 				t.Errorf("%s, %s: %v", codec, test.name, err)
 			}
 		}
 	}
 }
 
-func refusedRecords(err error) (indexes []int32) {
+func rejectedRecords(err error) (indexes []int32) {
 	var records *InvalidRecordsError
 	if errors.As(err, &records) {
 		for _, record := range records.RecordErrors {
@@ -411,8 +411,8 @@ func TestPD07ACompactedTopicTakesNoRecordWithoutAKey(t *testing.T) {
 		opts.HeaderOnly = headerOnly
 		for _, codec := range allCodecs {
 			for _, test := range []struct {
-				keys    [][]byte
-				refused []int32
+				keys     [][]byte
+				rejected []int32
 			}{
 				{[][]byte{nil}, []int32{0}},
 				{[][]byte{[]byte("a"), nil, []byte("b")}, []int32{1}},
@@ -427,10 +427,10 @@ func TestPD07ACompactedTopicTakesNoRecordWithoutAKey(t *testing.T) {
 					builder.Append(0, key, make([]byte, 300<<10))
 				}
 				_, _, err := NewValidator().Validate(builder.Build(), opts)
-				if diff := cmp.Diff(test.refused, refusedRecords(err)); diff != "" {
+				if diff := cmp.Diff(test.rejected, rejectedRecords(err)); diff != "" {
 					t.Errorf("%s %q (-want +got):\n%s", codec, test.keys, diff)
 				}
-				if test.refused != nil && kafka.CodeOf(err) != kafka.InvalidRecord {
+				if test.rejected != nil && kafka.CodeOf(err) != kafka.InvalidRecord {
 					t.Errorf("%s: %v", codec, err)
 				}
 			}
@@ -522,7 +522,7 @@ func TestRecordsThatCrossFromPieceToPieceAreJudgedAlike(t *testing.T) {
 			t.Errorf("pieces of %d: %+v, %v", piece, got, err)
 		}
 		_, _, err = NewValidator().Validate(batch, opts)
-		if diff := cmp.Diff([]int32{1}, refusedRecords(err)); diff != "" {
+		if diff := cmp.Diff([]int32{1}, rejectedRecords(err)); diff != "" {
 			t.Errorf("pieces of %d, keys (-want +got):\n%s", piece, diff)
 		}
 	}

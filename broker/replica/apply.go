@@ -39,7 +39,7 @@ func (m *Manager) applyTopics(img *image.Image, topics iter.Seq[*image.Topic]) {
 	m.open(fresh)
 }
 
-// has tells whether a partition has a replica on this broker.
+// has reports whether a partition has a replica on this broker.
 func (m *Manager) has(spec *image.Partition) bool {
 	return slices.Contains(spec.Replicas, m.options.BrokerID)
 }
@@ -127,7 +127,7 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
 		TopicPartition: p.topicPartition, TopicID: topic.ID, Config: LogConfig(cfg),
 		Directory: spec.Directory(m.options.BrokerID),
-		// Until the broker is registered again, the leader's wish to have an added replica in sync can come true.
+		// Until the broker is registered again, the leader's request to have an added replica in sync can come true.
 		Replaceable: m.isReplaceable(spec) && (!spec.Moving() || m.registered(m.newest())),
 		Copied:      len(spec.Replicas) > 1 && !spec.CountsOn(m.options.BrokerID),
 	}}
@@ -188,7 +188,7 @@ func (m *Manager) open(fresh []opening) {
 // has changed; settings alone make no difference to those.
 func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	previous := p.state.Load()
-	topic, _ := p.manager.newest().HeadingByID(p.id.ID)
+	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID)
 	next := &leadership{
 		leader: spec.Leader, epoch: spec.Epoch, replicas: len(spec.Replicas), isr: len(spec.ISR),
 		minimum: minimum(spec), tier: spec.Tier, inSync: slices.Contains(spec.ISR, p.manager.options.BrokerID),
@@ -271,7 +271,7 @@ func (m *Manager) remove(gone []*Partition) {
 	var logs []kafka.TopicPartition
 	m.mu.Lock()
 	for _, p := range gone {
-		if _, exists := m.image.HeadingByID(p.id.ID); !exists {
+		if _, exists := m.image.TopicInfoByID(p.id.ID); !exists {
 			delete(m.counts, p.id.ID)
 		}
 		delete(m.byID, p.id)
@@ -300,12 +300,12 @@ func (m *Manager) remove(gone []*Partition) {
 // before they became partitions here.
 func (m *Manager) removeUnclaimed(img *image.Image) {
 	assigned := func(tp kafka.TopicPartition, id kafka.TopicID) bool {
-		topic, _ := img.HeadingByID(id)
+		topic, _ := img.TopicInfoByID(id)
 		spec, found := img.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: tp.Partition})
 		return found && m.has(spec) && topic.Name == tp.Topic
 	}
 	for _, log := range m.options.Logs.Logs() {
-		topic, _ := img.HeadingByID(log.TopicID())
+		topic, _ := img.TopicInfoByID(log.TopicID())
 		if log.Predates(topic.FirstEpoch) || !assigned(log.TopicPartition(), log.TopicID()) {
 			m.deleteLog(log.TopicPartition())
 		}

@@ -13,7 +13,7 @@ func (p *Partition) Attached() bool { return !p.source.IsZero() }
 
 // errReadOnly rejects a change to an attached partition.
 func (p *Partition) errReadOnly(code kafka.Errno) error {
-	return image.ReadOnlyError(image.Heading{Name: p.topicPartition.Topic, Source: p.source}, code)
+	return image.ReadOnlyError(image.TopicInfo{Name: p.topicPartition.Topic, Source: p.source}, code)
 }
 
 // applyAttached takes the offsets of an attached partition from the metadata. Until it has a manifest, clients retry.
@@ -42,7 +42,7 @@ func sourceEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) storage.EpochEndO
 // readAttached is read for an attached partition. An offset beyond the end is one that the source has not uploaded yet,
 // so the fetch waits.
 func readAttached(log *storage.Log, f *FetchPartition, params *FetchParams, maxBytes int) (FetchResult, *coldRead) {
-	result := borders(log)
+	result := bounds(log)
 	if f.Offset < result.LogStartOffset {
 		return failed(&storage.RangeError{
 			Partition: f.Partition.topicPartition, Offset: f.Offset, Start: result.LogStartOffset,

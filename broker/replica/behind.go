@@ -9,7 +9,7 @@ import (
 // behindBytes is how much a reader may have left of a partition and still count as live: two answers of the usual size.
 const behindBytes = 2 << 20
 
-// isBehind tells whether a reader catches up, by what is left after a read up to the end of the committed records.
+// isBehind reports whether a reader catches up, by what is left after a read up to the end of the committed records.
 // Those are taken to be as large as the ones that were read. A follower for which producers wait is never behind: it
 // has all that is committed.
 func isBehind(read storage.ReadResult, committed int64) bool {
@@ -37,7 +37,7 @@ func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, ans
 		return err
 	}
 	for rest := answer.Records; len(rest) > 0; {
-		size := batchBorder(rest, budget.Step(len(rest)))
+		size := batchBoundary(rest, budget.Step(len(rest)))
 		if _, err := log.AppendFetched(epoch, rest[:size]); err != nil {
 			return err
 		}
@@ -49,9 +49,9 @@ func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, ans
 	return nil
 }
 
-// batchBorder is the first end of a batch at or after a position. What is no batch goes with the ones before it, for
+// batchBoundary is the first end of a batch at or after a position. What is no batch goes with the ones before it, for
 // the log to judge.
-func batchBorder(records []byte, position int) int {
+func batchBoundary(records []byte, position int) int {
 	if position == len(records) {
 		return position
 	}

@@ -137,6 +137,6 @@ func (p *Partition) CleanedElsewhere() int64 {
 // quorum recovery. A single node expects none, whatever its topics ask for.
 func (p *Partition) ExpectsReplicas() bool {
 	img := p.manager.newest()
-	topic, _ := img.HeadingByID(p.id.ID)
+	topic, _ := img.TopicInfoByID(p.id.ID)
 	return topic.ReplicationFactor > 1 && (len(img.Voters) > 1 || len(img.Brokers) > 1)
 }

@@ -151,7 +151,7 @@ func (l *coldLane) serve(job *coldJob) {
 	}
 }
 
-// wanted tells whether somebody waits beside the one whose job it is.
+// wanted reports whether somebody waits beside the one whose job it is.
 func (l *coldLane) wanted(job *coldJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -89,7 +89,7 @@ func (c *Commit) TryComplete() bool {
 	return true
 }
 
-// settled tells whether every item is committed or lost.
+// settled reports whether every item is committed or lost.
 func settled(items []CommitItem) bool {
 	for _, item := range items {
 		if item.err(false) == errPending {

@@ -24,7 +24,7 @@ func (m *Manager) MoveTo(tp kafka.TopicPartition, directory kafka.UUID) error {
 // Futures lists the replicas that are on their way to another log directory.
 func (m *Manager) Futures() []storage.Future { return m.options.Logs.Futures() }
 
-// moved tells whether a partition begins anew in another directory: the one that it was in is lost. One that is being
+// moved reports whether a partition begins anew in another directory: the one that it was in is lost. One that is being
 // moved takes its records with it.
 func (p *Partition) moved(spec *image.Partition) bool {
 	own := p.manager.options.BrokerID

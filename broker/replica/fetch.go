@@ -253,7 +253,7 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 	return f.manager.read(wanted, &f.params, maxBytes, atLeastOne)
 }
 
-// complete tells whether the results are worth an answer now.
+// complete reports whether the results are worth an answer now.
 func complete(results []FetchResult, minBytes int) bool {
 	size := 0
 	for i := range results {

@@ -156,7 +156,7 @@ func (f *Fetch) abandonCold() map[*Partition]*pendingRead {
 	return cold
 }
 
-// coldArrived tells whether enough reads have ended: those that are still under way are served by the next poll, as a
+// coldArrived reports whether enough reads have ended: those that are still under way are served by the next poll, as a
 // reader that fell behind on many partitions should not wait for the slowest. A reader who stands in a hole
 // that reaches to the end of what it may read got nothing: it waits like any other at the end of a log, until cold, as
 // of now, says that it may read more.

@@ -115,7 +115,7 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 		}
 	}
 	p.OthersCleaned(epoch, answer.Cleaned)
-	return p.followBorders(log, answer)
+	return p.followBounds(log, answer)
 }
 
 // endsInDeletedPart reports whether a log ends inside the leader's first batch, and has only records below the leader's
@@ -129,8 +129,8 @@ func endsInDeletedPart(log *storage.Log, answer Fetched) bool {
 	return err == nil && first.BaseOffset() < end && end <= first.LastOffset()
 }
 
-// followBorders takes over how far the leader's log is committed, and where it begins.
-func (p *Partition) followBorders(log *storage.Log, answer Fetched) error {
+// followBounds takes over how far the leader's log is committed, and where it begins.
+func (p *Partition) followBounds(log *storage.Log, answer Fetched) error {
 	p.leaderHighWatermark.Store(answer.HighWatermark)
 	p.noteLeaderStable(log, answer)
 	p.followHighWatermark()

@@ -26,7 +26,7 @@ type followers struct {
 // progress is what has followed from something that the ledger was told.
 type progress struct {
 	committed bool // the high watermark has moved
-	wish      bool // the controller has to be asked for another ISR
+	changeISR bool // the controller has to be asked for another ISR
 }
 
 // tell lets the ledger know something, and moves the high watermark as far as that allows.
@@ -42,7 +42,7 @@ func (f *followers) tell(log *storage.Log, fact func(*insync.Ledger, time.Time))
 	committed := f.ledger.HighWatermark()
 	return progress{
 		committed: committed > before && log.SetHighWatermark(committed) > before,
-		wish:      f.ledger.Wants(now),
+		changeISR: f.ledger.Wants(now),
 	}
 }
 
@@ -67,8 +67,8 @@ func (f *followers) end() {
 
 // commit tells those who wait what has followed from something that the ledger was told.
 func (p *Partition) commit(next progress) {
-	if next.wish && p.manager.options.ChangeISR != nil {
-		p.manager.wishes.add(p)
+	if next.changeISR && p.manager.options.ChangeISR != nil {
+		p.manager.isrQueue.add(p)
 	}
 	if !next.committed {
 		return

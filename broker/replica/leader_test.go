@@ -257,20 +257,20 @@ func (p *leaderPlay) apply(spec image.Partition) {
 	p.manager.Apply(p.image, delta)
 }
 
-// controllerTakes so long that the fetch which has caused a wish is answered first.
+// controllerTakes so long that the fetch which has caused an ISR change is answered first.
 const controllerTakes = time.Nanosecond
 
 // changeISR is the controller.
-func (p *leaderPlay) changeISR(_ context.Context, wishes []command.ISRWish) ([]error, error) {
+func (p *leaderPlay) changeISR(_ context.Context, isrChanges []command.ISRChange) ([]error, error) {
 	time.Sleep(controllerTakes)
 	p.mu.Lock()
 	answers := p.answers
 	p.mu.Unlock()
 	var isr []kafka.BrokerID
-	for _, member := range wishes[0].ISR {
+	for _, member := range isrChanges[0].ISR {
 		isr = append(isr, member.ID)
 	}
-	p.say("the controller is asked for %v under epoch %d: %s", isr, wishes[0].LeaderEpoch, answers)
+	p.say("the controller is asked for %v under epoch %d: %s", isr, isrChanges[0].LeaderEpoch, answers)
 	switch answers {
 	case "granted":
 		spec := *p.topic.Partitions[0]

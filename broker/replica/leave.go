@@ -48,7 +48,7 @@ func (m *Manager) leaveUnseen(img *image.Image) {
 		}
 		switch p, err := m.PartitionByID(id); {
 		case err != nil && !m.registered(img):
-			// The leader may have seen this log catch up. Its wish for it can come true until the broker is registered again.
+			// The leader may have seen this log catch up. Its request for it can come true until the broker is registered again.
 			m.withheld[id] = true
 		case err != nil:
 			m.deleteLog(log.TopicPartition())

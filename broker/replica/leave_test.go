@@ -9,7 +9,7 @@ import (
 )
 
 // A broker starts with a compacted log that it was being added with, or had before it was taken away. The leader may
-// have seen that log catch up, and its wish for it may come true until the broker is registered again.
+// have seen that log catch up, and its request for it may come true until the broker is registered again.
 func TestALogOfAnAddedReplicaStaysUntilTheBrokerIsRegistered(t *testing.T) {
 	for name, c := range map[string]struct {
 		isr  []kafka.BrokerID

@@ -176,7 +176,7 @@ func (c Copy) TruncateInNextEpoch(offset int64, done func(removed int64)) error 
 }
 
 func (p *Partition) checkTruncation(state *leadership, offset int64) error {
-	topic, _ := p.manager.newest().HeadingByID(p.id.ID) // an erasure does not change the leadership
+	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID) // an erasure does not change the leadership
 	switch tier := state.tier; {
 	case p.Config().Hold:
 		return errors.New("the topic is under a legal hold")

@@ -37,7 +37,7 @@ func (p *Partition) linkCut(state *leadership) (image.LinkCut, bool) {
 }
 
 func (p *Partition) errLinked(state *leadership, code kafka.Errno) error {
-	return image.LinkedError(image.Heading{Name: p.topicPartition.Topic, Link: state.link}, code)
+	return image.LinkedError(image.TopicInfo{Name: p.topicPartition.Topic, Link: state.link}, code)
 }
 
 // applyLink acts on a new leadership of a partition that has or had a link.
@@ -163,7 +163,7 @@ func (p *Partition) followerAhead(f *FetchPartition) (FetchResult, bool) {
 	if !differs {
 		return FetchResult{}, false
 	}
-	result := borders(log)
+	result := bounds(log)
 	result.Diverging = &diverging
 	return result, true
 }

@@ -16,8 +16,8 @@ func (m *Manager) log(tp kafka.TopicPartition) (*storage.Log, bool) {
 	return log, err == nil
 }
 
-// Borders returns the log start offset and the high watermark of a partition that has a log here.
-func (m *Manager) Borders(tp kafka.TopicPartition) (start, highWatermark int64, ok bool) {
+// Bounds returns the log start offset and the high watermark of a partition that has a log here.
+func (m *Manager) Bounds(tp kafka.TopicPartition) (start, highWatermark int64, ok bool) {
 	log, ok := m.log(tp)
 	if !ok {
 		return 0, 0, false

@@ -47,20 +47,20 @@ type Options struct {
 	// RemoteFetchMaxWait is how long a fetch waits for the object store although its own wait is shorter
 	// (remote.fetch.max.wait.ms, KIP-1018).
 	RemoteFetchMaxWait func() time.Duration
-	// Registered tells whether an image has the registration of this process. Until then the broker leads nothing that
+	// Registered reports whether an image has the registration of this process. Until then the broker leads nothing that
 	// others have, too: records under a new leader epoch would let a log that has lost its end win an election. Nil: it
 	// always has.
 	Registered func(*image.Image) bool
 	// ChangeISR asks the controller for other in-sync replicas of partitions that this broker leads. The first result has
-	// an answer for each wish. It may be nil where each partition has one replica.
-	ChangeISR func(ctx context.Context, wishes []command.ISRWish) ([]error, error)
+	// an answer for each ISR change. It may be nil where each partition has one replica.
+	ChangeISR func(ctx context.Context, changes []command.ISRChange) ([]error, error)
 	// ReplicaLagTimeMax is how long a follower may take to have all that the leader has before it is out of sync
 	// (replica.lag.time.max.ms). It goes with ChangeISR.
 	ReplicaLagTimeMax func() time.Duration
 	// Heavy is told of live traffic, and paces readers and followers that are behind. It may be nil.
 	Heavy *heavy.Budget
 	// ReadByRack sends consumers to a follower in their rack (replica.selector.class, KIP-392). InTouch goes with it, and
-	// tells whether this broker hears what the controller decides.
+	// reports whether this broker hears what the controller decides.
 	ReadByRack bool
 	InTouch    func() bool
 	// Registerer takes the metrics; nil registers nothing. Series per partition are left out while there are more
@@ -87,7 +87,7 @@ type Manager struct {
 	settled   chan struct{}                    // closed: waiting for what is committed already is over at once
 	sessions  *purgatory.Purgatory[*Session]   // fetches of sessions, which are many partitions each
 	copying   *purgatory.Purgatory[*Partition] // fetches of other replicas that have no session
-	wishes    *wishes
+	isrQueue  *isrQueue
 	cold      *coldLane
 	draining  atomic.Bool
 	cutOff    atomic.Bool // by the last look at InTouch
@@ -131,7 +131,7 @@ func NewManager(options Options) *Manager {
 		withheld:  map[kafka.TopicIDPartition]bool{},
 		sessions:  purgatory.New[*Session](),
 		copying:   purgatory.New[*Partition](),
-		wishes:    newWishes(),
+		isrQueue:  newISRQueue(),
 		cold:      newColdLane(options.Registerer),
 		led:       newLeadersChanged(),
 		copies:    newLeadersChanged(),
@@ -179,7 +179,7 @@ func (m *Manager) PartitionByID(tp kafka.TopicIDPartition) (*Partition, error) {
 	if p, ok := m.byID[tp]; ok {
 		return p, nil
 	}
-	topic, ok := m.image.HeadingByID(tp.ID)
+	topic, ok := m.image.TopicInfoByID(tp.ID)
 	switch {
 	case !ok:
 		return nil, kafka.UnknownTopicID
@@ -270,7 +270,7 @@ func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
 	for _, p := range m.Partitions() {
 		// The image may skip a deletion and its undo.
-		topic, ok := next.HeadingByID(p.id.ID)
+		topic, ok := next.TopicInfoByID(p.id.ID)
 		reattached := p.Attached() && (topic.Name != p.topicPartition.Topic || topic.Source != p.source)
 		if !ok || p.LeaderEpoch() < topic.FirstEpoch || reattached {
 			gone = append(gone, p)

@@ -71,7 +71,7 @@ func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.
 	return found, err
 }
 
-// behind tells whether the leader before may have told clients of a later end than the high watermark (KIP-207).
+// behind reports whether the leader before may have told clients of a later end than the high watermark (KIP-207).
 func (s *leadership) behind(log *storage.Log) bool {
 	return s.followers != nil && log.HighWatermark() < s.begin
 }
@@ -114,7 +114,7 @@ func at(log *storage.Log, offset int64) storage.TimestampOffset {
 	return storage.TimestampOffset{Offset: offset, Timestamp: noTimestamp, Epoch: log.EpochAt(offset)}
 }
 
-// remotePart tells whether records lie below the local log, where only the object store has them.
+// remotePart reports whether records lie below the local log, where only the object store has them.
 func remotePart(log *storage.Log) bool { return log.LogStartOffset() < log.LocalLogStartOffset() }
 
 // offsetForTimestamp searches tiered storage and then the local log. A segment that is uploaded and deleted locally in
@@ -201,13 +201,13 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage
 	return end, nil
 }
 
-// Behind tells whether something was appended that readers do not see yet, and that only this broker's disk holds up. A
-// client reads its own writes then: an answer about "latest" waits until AwaitTarget is committed.
+// Behind reports whether something was appended that readers do not see yet, and that only this broker's disk holds up.
+// A client reads its own writes then: an answer about "latest" waits until AwaitTarget is committed.
 func (p *Partition) Behind() bool {
 	return p.log != nil && p.log.HighWatermark() < p.log.EndOffset() && p.commitsAlone()
 }
 
-// commitsAlone tells whether no other replica is waited for.
+// commitsAlone reports whether no other replica is waited for.
 func (p *Partition) commitsAlone() bool {
 	state := p.state.Load()
 	return state.isr == 1 && state.minimum <= 1

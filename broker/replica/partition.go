@@ -47,7 +47,7 @@ type Partition struct {
 	superseded          atomic.Int32 // a leader epoch in which another broker leads, whatever state says
 	repeated            atomic.Int64 // how far the metadata's DeleteRecords covered the log when this leader began
 	isolated            atomic.Bool  // acks=all is rejected; see Manager.Isolate
-	// narrowsBy is the partition epoch by which it is known what became of the last wish for an ISR in one place. The
+	// narrowsBy is the partition epoch by which it is known what became of the last request for an ISR in one place. The
 	// manager's applying guards it.
 	narrowsBy int32
 
@@ -127,7 +127,7 @@ func (p *Partition) usableLog() (*storage.Log, error) {
 	return log, err
 }
 
-// CheckLeader tells whether this broker leads the partition, and whether the client believes in the same epoch.
+// CheckLeader reports whether this broker leads the partition, and whether the client believes in the same epoch.
 func (p *Partition) CheckLeader(requested kafka.LeaderEpoch) error {
 	_, err := p.leaderLog(requested)
 	return err
@@ -180,7 +180,7 @@ func limit(log *storage.Log, isolation Isolation) int64 {
 	return log.HighWatermark()
 }
 
-// groupCommit tells whether the high watermark of the partition waits for the flushed offset.
+// groupCommit reports whether the high watermark of the partition waits for the flushed offset.
 func (p *Partition) groupCommit() bool { return p.log.Policy() == storage.FlushGroup }
 
 // advance moves the high watermark as far as the ISR allows and wakes those who wait for it. Where another broker leads

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// wishRest is how long a partition waits whose wish did not come true: what it was refused for takes a moment to be
-	// known here.
-	wishRest = 500 * time.Millisecond
-	// maxWishes bounds a request, and with it the command that follows from it.
-	maxWishes = 1000
+	// isrChangeBackoff is how long a partition waits whose ISR change did not come true: what it was refused for takes a
+	// moment to be known here.
+	isrChangeBackoff = 500 * time.Millisecond
+	// maxISRChanges bounds a request, and with it the command that follows from it.
+	maxISRChanges = 1000
 	// looksPerLag is how often followers are looked at in the time after which one is out of sync.
 	looksPerLag = 10
 	minLook     = 50 * time.Millisecond
@@ -29,8 +29,8 @@ const (
 	isrWarnAfter = 15 * time.Second
 )
 
-// wishes are the partitions for which the controller has to be asked for another ISR.
-type wishes struct {
+// isrQueue are the partitions for which the controller has to be asked for another ISR.
+type isrQueue struct {
 	some chan struct{} // a token when there is a new one
 	// Of askForISRs: when a request last failed, and when failures that continue are next logged.
 	lastFailure, nextWarning time.Time
@@ -39,12 +39,12 @@ type wishes struct {
 	due map[*Partition]time.Time
 }
 
-func newWishes() *wishes {
-	return &wishes{some: make(chan struct{}, 1), due: map[*Partition]time.Time{}}
+func newISRQueue() *isrQueue {
+	return &isrQueue{some: make(chan struct{}, 1), due: map[*Partition]time.Time{}}
 }
 
-// add says that a partition has a wish. One that rests goes on resting.
-func (w *wishes) add(p *Partition) {
+// add says that a partition has an ISR change. One that rests goes on resting.
+func (w *isrQueue) add(p *Partition) {
 	w.mu.Lock()
 	_, known := w.due[p]
 	if !known {
@@ -61,14 +61,14 @@ func (w *wishes) add(p *Partition) {
 }
 
 // rest lets a partition wait before it asks again.
-func (w *wishes) rest(p *Partition, until time.Time) {
+func (w *isrQueue) rest(p *Partition, until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.due[p] = until
 }
 
 // take returns the partitions that may ask now, and how long the next one has to rest; 0 if there is none.
-func (w *wishes) take(now time.Time) (ready []*Partition, rest time.Duration) {
+func (w *isrQueue) take(now time.Time) (ready []*Partition, rest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p, due := range w.due {
@@ -86,7 +86,7 @@ func (w *wishes) take(now time.Time) (ready []*Partition, rest time.Duration) {
 // wanted by then.
 func (m *Manager) askForISRs(ctx context.Context) {
 	for {
-		ready, rest := m.wishes.take(time.Now())
+		ready, rest := m.isrQueue.take(time.Now())
 		if len(ready) > 0 {
 			m.askFor(ctx, ready)
 			continue
@@ -98,21 +98,21 @@ func (m *Manager) askForISRs(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.wishes.some:
+		case <-m.isrQueue.some:
 		case <-rested:
 		}
 	}
 }
 
-// asking is a partition with its wish.
+// asking is a partition with its ISR change.
 type asking struct {
 	partition *Partition
 	followers *followers // nil if the replica resigns
-	wish      command.ISRWish
+	isrChange command.ISRChange
 }
 
-// askFor sends the wishes of some partitions. Those that do not come true are asked for again later, if they are wanted
-// still.
+// askFor sends the ISR changes of some partitions. Those that do not come true are asked for again later, if they are
+// wanted still.
 func (m *Manager) askFor(ctx context.Context, ready []*Partition) {
 	var all []asking
 	for _, p := range ready {
@@ -121,14 +121,14 @@ func (m *Manager) askFor(ctx context.Context, ready []*Partition) {
 		}
 	}
 	slices.SortFunc(all, func(a, b asking) int {
-		one, other := &a.wish.Partition, &b.wish.Partition
+		one, other := &a.isrChange.Partition, &b.isrChange.Partition
 		return cmp.Or(bytes.Compare(one.ID[:], other.ID[:]), cmp.Compare(one.Partition, other.Partition))
 	})
 	m.flushBefore(all)
-	for some := range slices.Chunk(all, maxWishes) {
-		sent := make([]command.ISRWish, len(some))
+	for some := range slices.Chunk(all, maxISRChanges) {
+		sent := make([]command.ISRChange, len(some))
 		for i := range some {
-			sent[i] = some[i].wish
+			sent[i] = some[i].isrChange
 		}
 		answers, err := m.options.ChangeISR(ctx, sent)
 		m.logISRRequest(ctx, some, answers, err)
@@ -157,7 +157,7 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []asking, answers []e
 	if cause == nil || ctx.Err() != nil {
 		return
 	}
-	now, w := time.Now(), m.wishes
+	now, w := time.Now(), m.isrQueue
 	first := now.Sub(w.lastFailure) > isrWarnAfter
 	if w.lastFailure = now; first {
 		w.nextWarning = now.Add(isrWarnAfter)
@@ -173,10 +173,10 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []asking, answers []e
 		"partitions", kafka.ListPartitions(names), "err", cause)
 }
 
-// ask takes the partition's wish, if it still has one.
+// ask takes the partition's ISR change, if it still has one.
 func (p *Partition) ask() (asking, bool) {
 	if p.resigns() {
-		return asking{partition: p, wish: command.Resignation(p.id, p.logIsOffline())}, true
+		return asking{partition: p, isrChange: command.Resignation(p.id, p.logIsOffline())}, true
 	}
 	state := p.state.Load()
 	if state.followers == nil {
@@ -187,21 +187,21 @@ func (p *Partition) ask() (asking, bool) {
 	if state.followers.over {
 		return asking{}, false
 	}
-	wish, wants := state.followers.ledger.Ask(time.Now())
-	return asking{partition: p, followers: state.followers, wish: command.ISRWish{
-		Partition: p.id, LeaderEpoch: state.epoch, PartitionEpoch: wish.PartitionEpoch, ISR: wish.ISR,
+	isrChange, wants := state.followers.ledger.Ask(time.Now())
+	return asking{partition: p, followers: state.followers, isrChange: command.ISRChange{
+		Partition: p.id, LeaderEpoch: state.epoch, PartitionEpoch: isrChange.PartitionEpoch, ISR: isrChange.ISR,
 	}}, wants
 }
 
 // failed has the partition ask again after a rest.
 func (a *asking) failed() {
 	a.partition.manager.isrChanges.failed.Add(1)
-	a.partition.manager.wishes.rest(a.partition, time.Now().Add(wishRest))
+	a.partition.manager.isrQueue.rest(a.partition, time.Now().Add(isrChangeBackoff))
 	if a.followers == nil {
 		return
 	}
 	a.partition.commit(a.followers.tell(a.partition.log, func(ledger *insync.Ledger, now time.Time) {
-		ledger.Failed(a.wish.PartitionEpoch, now)
+		ledger.Failed(a.isrChange.PartitionEpoch, now)
 	}))
 }
 

@@ -57,7 +57,7 @@ func (p *Partition) holding(requested kafka.LeaderEpoch) (*storage.Log, *leaders
 }
 
 func referred(log *storage.Log, why Referral, to kafka.BrokerID) FetchResult {
-	result := borders(log)
+	result := bounds(log)
 	result.Referral, result.ReadReplica = why, to
 	return result
 }
@@ -90,7 +90,7 @@ func (m *Manager) nearFollower(log *storage.Log, state *leadership, f *FetchPart
 	return near, found
 }
 
-// isNear tells whether a broker is in the rack of a consumer, and has the listener by which that comes.
+// isNear reports whether a broker is in the rack of a consumer, and has the listener by which that comes.
 func isNear(img *image.Image, id kafka.BrokerID, params *FetchParams) bool {
 	broker, known := img.Broker(id)
 	return known && broker.Rack != nil && *broker.Rack == params.Rack &&
@@ -102,7 +102,7 @@ func isNear(img *image.Image, id kafka.BrokerID, params *FetchParams) bool {
 func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPartition, params *FetchParams,
 	maxBytes int, atLeastOne bool,
 ) (FetchResult, *coldRead) {
-	result, tier := borders(log), state.tier
+	result, tier := bounds(log), state.tier
 	if tier != nil {
 		result.LogStartOffset = max(result.LogStartOffset, tier.ShownStart())
 	}
@@ -127,7 +127,7 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 	return referred(log, ToLeader, state.leader), nil
 }
 
-// hasNews tells whether a follower would learn of a high watermark, for which its own consumers wait.
+// hasNews reports whether a follower would learn of a high watermark, for which its own consumers wait.
 func (f *Fetch) hasNews() bool {
 	if !f.manager.options.ReadByRack || f.params.Follower == nil || f.params.Session == nil {
 		return false

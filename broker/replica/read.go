@@ -115,7 +115,7 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if params.Follower == nil && f.Partition.mayBeOvertaken(log, f.Offset, f.LastFetchedEpoch) {
 		return failed(ErrIsolated), nil
 	}
-	result = borders(log)
+	result = bounds(log)
 	if params.Follower != nil {
 		result.LogStartOffset = log.LogStartOffset() // it replicates hidden records too
 		if f.Partition.Config().CleanupCompact {
@@ -155,9 +155,9 @@ func isInPendingGap(log *storage.Log, f *FetchPartition) bool {
 	return f.Offset > log.EndOffset() && f.Offset <= f.Partition.state.Load().ceiling()
 }
 
-// borders is an answer without records. All that is answered is of the moment at which the high watermark is read,
+// bounds is an answer without records. All that is answered is of the moment at which the high watermark is read,
 // although that goes on.
-func borders(log *storage.Log) FetchResult {
+func bounds(log *storage.Log) FetchResult {
 	highWatermark := log.HighWatermark()
 	return FetchResult{
 		HighWatermark:    highWatermark,
@@ -166,7 +166,7 @@ func borders(log *storage.Log) FetchResult {
 	}
 }
 
-// readRecords adds to the borders of a log the records that a reader may have within them.
+// readRecords adds to the bounds of a log the records that a reader may have within them.
 func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPartition, params *FetchParams,
 	maxBytes int, atLeastOne bool,
 ) (FetchResult, *coldRead) {

@@ -10,7 +10,7 @@ import (
 // A damaged log is replaced in three steps: the replica resigns; it begins empty once nobody counts on it, and no
 // leader remembers how far it had come; the damaged files go when it is in sync again.
 
-// resigns tells whether the controller has to hear that this replica cannot use its log. As long as it counts on the
+// resigns reports whether the controller has to hear that this replica cannot use its log. As long as it counts on the
 // replica, it leaves it the leadership, or elects it, although others could serve.
 func (p *Partition) resigns() bool {
 	log, err := p.usableLog()
@@ -36,26 +36,26 @@ func (p *Partition) resigns() bool {
 
 func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(p.topicPartition) }
 
-// offerResignation has the controller told so, with the wishes for other in-sync replicas, and a damaged log replaced
+// offerResignation has the controller told so, with the requests for other in-sync replicas, and a damaged log replaced
 // once it knows.
 func (p *Partition) offerResignation() {
 	if state := p.state.Load(); state.leader != p.manager.options.BrokerID && p.corruptWhileDisabling(state) {
 		p.manager.led.note(p) // the next fetch withdraws its local log start offset
 	}
 	if p.manager.options.ChangeISR != nil && p.resigns() {
-		p.manager.wishes.add(p)
+		p.manager.isrQueue.add(p)
 	} else if p.log != nil && (p.log.Err() != nil || p.log.Damage() != nil) && !p.state.Load().inSync {
 		p.manager.openSoon()
 	}
 }
 
-// mayBeReplaced tells whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch
+// mayBeReplaced reports whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch
 // up could else take it for one in sync afterwards.
 func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
 	return p.log.Damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
 }
 
-// mayProve tells whether the leader may learn how far the log goes. A damaged one that is out of sync stays so.
+// mayProve reports whether the leader may learn how far the log goes. A damaged one that is out of sync stays so.
 func (p *Partition) mayProve(state *leadership) error {
 	unfit := func() error {
 		err := p.log.Err()

@@ -131,7 +131,7 @@ func (s *Session) pending(into []FetchPartition) []FetchPartition {
 	return into
 }
 
-// catchesUp tells whether a follower lacks what is committed, so that no producer waits for it.
+// catchesUp reports whether a follower lacks what is committed, so that no producer waits for it.
 func (sub *Subscription) catchesUp() bool {
 	p := sub.wanted.Partition
 	return p != nil && p.log != nil && sub.wanted.Offset < p.log.HighWatermark()
@@ -282,7 +282,7 @@ func (p *Partition) wake(who audience) {
 	}
 }
 
-// awaited tells whether a client waits for what was appended a moment ago. Whoever follows the partition without
+// awaited reports whether a client waits for what was appended a moment ago. Whoever follows the partition without
 // waiting at the moment finds it in the queue, and asks for the flush then.
 func (p *Partition) awaited() bool {
 	var few [8]*Session

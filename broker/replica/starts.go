@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// noteStart keeps where the log of a follower begins, and tells whether that is new. It needs mu.
+// noteStart keeps where the log of a follower begins, and reports whether that is new. It needs mu.
 func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	if start == f.starts[follower] {
 		return false

@@ -22,7 +22,7 @@ func (p *Partition) applyThrottles(cfg *settings.TopicConfig) {
 	p.throttled.following.Store(cfg.ThrottledFollowers.Has(p.id.Partition, broker))
 }
 
-// withholds tells whether a reader gets the borders of a log and no records.
+// withholds reports whether a reader gets the borders of a log and no records.
 func (m *Manager) withholds(f *FetchPartition, params *FetchParams, highWatermark int64) bool {
 	return params.NoRecords || params.Follower != nil && f.Offset < highWatermark &&
 		f.Partition.throttled.leading.Load() && m.traffic.Leader.Wait() > 0
@@ -56,7 +56,7 @@ func (p *Partition) chargeFetched(bytes int) {
 	}
 }
 
-// heldBack tells whether a follower rests while it lacks committed records and the broker's limit is overdrawn.
+// heldBack reports whether a follower rests while it lacks committed records and the broker's limit is overdrawn.
 func (p *Partition) heldBack(state *leadership) bool {
 	return p.throttled.following.Load() && !state.inSync
 }

@@ -20,7 +20,7 @@ type TransactionStart = storage.TransactionStart
 // NoGuard is the guard of records for which nobody has to be asked.
 const NoGuard = storage.NoGuard
 
-// BeginVerification tells whether the transaction coordinator must be asked before the records may be appended, and
+// BeginVerification reports whether the transaction coordinator must be asked before the records may be appended, and
 // gives the guard to append them with; NoGuard if not.
 func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
@@ -34,9 +34,9 @@ func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard
 }
 
 // EndVerification takes the coordinator's answer. refused says that the records may not be appended, now or later.
-func (p *Partition) EndVerification(producerID int64, epoch int16, guard VerificationGuard, refused bool) {
+func (p *Partition) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	if log, err := p.leaderLog(kafka.NoLeaderEpoch); err == nil {
-		log.EndVerification(producerID, epoch, guard, refused)
+		log.EndVerification(producerID, epoch, guard, rejected)
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *Server) turnsAway(ctx context.Context, l listener, accepted net.Conn, h
 	if wait <= 0 {
 		return false
 	}
-	s.metrics.refused.Inc()
+	s.metrics.rejected.Inc()
 	s.warn("rejected connection", "remote", accepted.RemoteAddr().String(), "listener", l.name,
 		"reason", "the address has exceeded its connection_creation_rate")
 	if s.rate.held.Add(1) > maxTurnedAway {

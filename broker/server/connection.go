@@ -123,12 +123,12 @@ func (c *connection) serve() (closed bool) {
 	_ = c.sendUnsent() // whether that fails or not, the connection ends for the first reason
 	c.logEnd(err)
 	c.endWriter()
-	refused := c.session != nil && c.session.Refused()
-	if refused {
+	rejected := c.session != nil && c.session.Rejected()
+	if rejected {
 		c.awaitClose() // kafka-python drops an answer that it reads together with the end of the connection
 	}
 	c.sender.tls.end()
-	if !refused && c.info.Context.Err() == nil && c.sender.sentAny {
+	if !rejected && c.info.Context.Err() == nil && c.sender.sentAny {
 		c.linger()
 	}
 	stopWatching()
@@ -381,7 +381,7 @@ const (
 	maxUnsentWait = time.Millisecond
 )
 
-// mayWait tells whether an answer that could be sent may wait for that of the next request, so that one system call
+// mayWait reports whether an answer that could be sent may wait for that of the next request, so that one system call
 // sends both: waking a client costs more than handling a small request does. The next request has begun to come and is
 // small; the reader sends what waits before it waits itself, for whatever.
 func (c *connection) mayWait(reply *pendingReply) bool {

@@ -30,7 +30,7 @@ func newDoorkeeper(logger *slog.Logger, listener string, share int) *doorkeeper 
 	}
 }
 
-// admits tells whether a connection may stay; one that may not is closed.
+// admits reports whether a connection may stay; one that may not is closed.
 func (d *doorkeeper) admits(accepted net.Conn) bool {
 	if _, isTCP := accepted.(*net.TCPConn); !isTCP {
 		return true // it has no descriptor

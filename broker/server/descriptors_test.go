@@ -11,7 +11,7 @@ import (
 )
 
 // Who comes while few descriptors are left is turned away, and the others go on.
-func TestF3ConnectionsLeaveDescriptorsToFiles(t *testing.T) {
+func TestConnectionsLeaveDescriptorsToFiles(t *testing.T) {
 	opened, err := network.TCP().Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func (f *failing) Accept() (net.Conn, error) {
 	return f.Listener.Accept()
 }
 
-func TestF3APatientListenerGivesNoErrorButItsEnd(t *testing.T) {
+func TestAPatientListenerGivesNoErrorButItsEnd(t *testing.T) {
 	opened, err := network.TCP().Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

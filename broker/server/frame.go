@@ -123,7 +123,7 @@ func (r *frameReader) begin() (filled int, err error) {
 	return filled, nil
 }
 
-// nextIsSmall tells whether a frame follows whose size is known already and that is quick to read and handle.
+// nextIsSmall reports whether a frame follows whose size is known already and that is quick to read and handle.
 func (r *frameReader) nextIsSmall() bool {
 	return r.carried == len(r.prefix) && binary.BigEndian.Uint32(r.prefix[:]) <= smallFrame
 }

@@ -337,7 +337,7 @@ func TestSE14SlotsOfAnAddressDoNotLeak(t *testing.T) {
 			_ = client.Close()
 		}
 	}
-	if got := testutil.ToFloat64(server.metrics.refused); got < 100 {
+	if got := testutil.ToFloat64(server.metrics.rejected); got < 100 {
 		t.Errorf("%v connections were refused", got)
 	}
 }

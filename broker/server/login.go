@@ -33,7 +33,7 @@ func (c *connection) endSession() {
 	}
 }
 
-// awaitsLogin tells whether the client has yet to log in. Until then the connection does not rest.
+// awaitsLogin reports whether the client has yet to log in. Until then the connection does not rest.
 func (c *connection) awaitsLogin() bool { return c.session != nil && !c.session.LoggedIn() }
 
 // requestMemory is what the connection's frames count against: strangers cannot keep users waiting.

@@ -25,7 +25,7 @@ import (
 //	firn_server_answer_bytes                       memory of answers that are not yet sent
 //	firn_server_buffer_bytes{state}                pooled memory: in_use, idle
 type metrics struct {
-	refused      prometheus.Counter
+	rejected     prometheus.Counter
 	acceptErrors prometheus.Counter
 
 	malformed          prometheus.Counter
@@ -70,7 +70,7 @@ func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 		return c
 	}
 	m := &metrics{
-		refused: counter("connections_refused_total", "Connections closed because their address exceeded its "+
+		rejected: counter("connections_refused_total", "Connections closed because their address exceeded its "+
 			"connection limit."),
 		acceptErrors: counter("accept_errors_total", "Connections that could not be accepted."),
 		listeners: listenerVectors{

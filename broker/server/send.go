@@ -41,7 +41,7 @@ type sender struct {
 	metrics *listenerMetrics
 	stall   time.Duration // how long the client may take nothing of what is being sent
 	look    time.Duration // how often to look whether it does
-	// contended tells whether others wait for memory that answers hold.
+	// contended reports whether others wait for memory that answers hold.
 	contended func() bool
 
 	vectors [][]byte    // bytes to be written next

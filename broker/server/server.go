@@ -229,7 +229,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 	}
 	if err := s.takeSlot(ctx, l.limits, address); err != nil {
 		if errors.Is(err, errAddressFull) {
-			s.metrics.refused.Inc()
+			s.metrics.rejected.Inc()
 			s.warn("rejected connection", "remote", accepted.RemoteAddr().String(), "reason", err)
 		}
 		_ = accepted.Close() // nothing is owed on it

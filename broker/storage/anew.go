@@ -67,7 +67,7 @@ func parseHome(data []byte) (directory kafka.UUID, err error) {
 	return kafka.UUID(data[1:]), nil
 }
 
-// belongsHere tells whether the controller has given the log the directory in which it is.
+// belongsHere reports whether the controller has given the log the directory in which it is.
 func (l *Log) belongsHere() bool {
 	return l.env.assigned != nil && !l.dir().id.IsZero() &&
 		l.env.assigned(kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}) == l.dir().id

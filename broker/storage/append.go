@@ -141,7 +141,7 @@ func (l *Log) writable(opts AppendOptions) error {
 	return l.checkLeading(opts.LeaderEpoch)
 }
 
-// usable tells whether anything can be appended now; it needs mu.
+// usable reports whether anything can be appended now; it needs mu.
 func (l *Log) usable() error {
 	if err := l.Err(); err != nil {
 		return err

@@ -80,7 +80,7 @@ func (m *Manager) syncParents(created []CreatedLog) {
 	}
 }
 
-// takeParentUnsynced tells whether the caller has to make the folder's own entry durable.
+// takeParentUnsynced reports whether the caller has to make the folder's own entry durable.
 func (l *Log) takeParentUnsynced() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,7 +249,7 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 		return &MissingError{Folder: l.folder().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}
 	// An earlier log of the partition, now stray or lost, may have left state that describes its files.
-	if err := deleteKeys(l.env.store, l.keys, checkpointKind, producerKind, homeKind, wishKind, moveKind); err != nil {
+	if err := deleteKeys(l.env.store, l.keys, checkpointKind, producerKind, homeKind, targetKind, moveKind); err != nil {
 		return err
 	}
 	if err := l.env.fs.MkdirAll(l.folder().path()); err != nil {

@@ -192,13 +192,13 @@ func (m *loader) takeUpDamaged(dir *directory, name string) {
 	m.damaged[name] = dir
 }
 
-// isGone tells whether a name is known not to exist.
+// isGone reports whether a name is known not to exist.
 func (m *Manager) isGone(name string) bool {
 	_, err := m.env.fs.Stat(name)
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// isThere tells whether the directory has not been wiped or unmounted.
+// isThere reports whether the directory has not been wiped or unmounted.
 func (d *directory) isThere() bool {
 	_, err := d.env.fs.Stat(path.Join(d.path, metaPropertiesName))
 	return !errors.Is(err, fs.ErrNotExist)

@@ -24,7 +24,7 @@ const (
 // patience is what is left of it for one request. The zero value is all.
 type patience struct{ end time.Time }
 
-// wait holds up whoever has failed with an error, and tells whether to try again. No lock may be held.
+// wait holds up whoever has failed with an error, and reports whether to try again. No lock may be held.
 func (p *patience) wait(err error) bool {
 	if !vfs.Shortage(err) {
 		return false
@@ -55,7 +55,7 @@ func (e *environment) tellShortage(shortage error) {
 	}
 }
 
-// tellNow tells whether it is time to say something that was last said at told.
+// tellNow reports whether it is time to say something that was last said at told.
 func (e *environment) tellNow(told *atomic.Int64) bool {
 	now, last := time.Now().UnixNano(), told.Load()
 	return (last == 0 || now-last >= int64(shortageReminder)) && told.CompareAndSwap(last, now)

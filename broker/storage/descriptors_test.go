@@ -38,7 +38,7 @@ func lacking(files vfs.FS, reason error, on *atomic.Bool) vfs.FS {
 
 // A lack of descriptors, of memory or of room says nothing about the disk: what cannot be done is refused or done later,
 // and no log goes offline, let alone a whole directory.
-func TestF3WhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
+func TestWhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
 	for _, reason := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOSPC, syscall.EDQUOT} {
 		t.Run(reason.Error(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -50,12 +50,12 @@ func TestF3WhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
 				stop := runManager(t, m)
 				on.Store(true)
 				var want []byte
-				refused := 0
+				rejected := 0
 				for i := range 200 {
 					batch := batchOf(3, int64(1000+10*i))
 					if _, err := tryAppend(l, batch, 1, int64(1000+i)); err == nil {
 						want = append(want, batch...)
-					} else if refused++; kafka.CodeOf(err) != kafka.KafkaStorageError {
+					} else if rejected++; kafka.CodeOf(err) != kafka.KafkaStorageError {
 						t.Fatal(err)
 					}
 					if i%20 == 19 && len(l.Segments()) > 2 {
@@ -77,7 +77,7 @@ func TestF3WhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
 				if got := readAll(t, l, 0); !bytes.Equal(got, want) {
 					t.Errorf("read %d bytes instead of %d", len(got), len(want))
 				}
-				if vfs.Full(reason) && refused == 0 {
+				if vfs.Full(reason) && rejected == 0 {
 					t.Error("nothing was refused: the test does not lack anything")
 				}
 				stop()
@@ -94,7 +94,7 @@ func TestF3WhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
 }
 
 // The last descriptors are for what has begun: a segment that nobody has open yet is not opened for a reader then.
-func TestF3TheLastDescriptorsAreKeptForFlushes(t *testing.T) {
+func TestTheLastDescriptorsAreKeptForFlushes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk()
 		m, l := d.open(t, Config{SegmentBytes: 700})

@@ -198,7 +198,8 @@ type cleanMarker struct {
 	BrokerEpoch int64 `json:"brokerEpoch"` // of the registration in which the broker stopped; −1: not known
 }
 
-// takeCleanMarker tells whether the directory was left cleanly, and removes the sign of it before anything is changed.
+// takeCleanMarker reports whether the directory was left cleanly, and removes the sign of it before anything is
+// changed.
 func (d *directory) takeCleanMarker() error {
 	name := path.Join(d.path, cleanMarkerName)
 	d.leftIn = -1

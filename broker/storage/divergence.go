@@ -1,6 +1,9 @@
 package storage
 
-import "github.com/firnlog/firn/internal/kafka"
+import (
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+)
 
 // DivergesAt is where a follower cuts its log when its leader says that the records before the fetch offset are not its
 // own (KIP-101, KIP-279, KIP-320). The leader's answer is its EndOffsetForEpoch for the follower's newest epoch. Where
@@ -17,4 +20,46 @@ func (l *Log) DivergesAt(leader EpochEndOffset) int64 {
 	default:
 		return min(own.EndOffset, end)
 	}
+}
+
+// DivergesFrom reports whether a log without appends lacks records that the bucket has, or has others in their place.
+// lastEpoch is the leader epoch of the last remote record, or kafka.NoLeaderEpoch if that is unknown.
+func (l *Log) DivergesFrom(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderEpoch) bool {
+	switch end := l.EndOffset(); {
+	case end < remoteEnd:
+		return true
+	case end == remoteEnd && l.LocalLogStartOffset() == end, lastEpoch == kafka.NoLeaderEpoch:
+		return false // there is nothing to compare
+	case l.LatestEpoch() == kafka.NoLeaderEpoch: // its log start offset had passed all records, which were committed
+		epoch, found := l.batchEpochAt(remoteEnd - 1)
+		return found && epoch != lastEpoch
+	case l.LatestEpoch() < lastEpoch:
+		return true
+	case remoteStart >= remoteEnd: // even an in-sync replica may have other records below the log start offset
+		return false
+	case l.EpochAt(remoteEnd-1) > lastEpoch:
+		return true
+	}
+	// An older epoch at the remote end may be the result of compaction. It is not if the batch is still there, and the
+	// log has gone on to a later epoch without any record of the bucket's.
+	if l.EpochAt(remoteEnd-1) == lastEpoch || l.EndOffsetForEpoch(lastEpoch).Epoch == lastEpoch {
+		return false
+	}
+	_, found := l.batchEpochAt(remoteEnd - 1)
+	return found
+}
+
+// batchEpochAt returns the leader epoch of the local batch that is known to contain an offset.
+func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
+	read, err := l.Read(ReadRequest{Offset: offset, AtLeastOne: true, UpTo: l.EndOffset()})
+	if err != nil {
+		return kafka.NoLeaderEpoch, false
+	}
+	defer read.Region.Release()
+	if read.Size == 0 || read.FirstOffset > offset {
+		return kafka.NoLeaderEpoch, false
+	}
+	header := make(record.Batch, record.HeaderSize)
+	n, _ := read.Region.ReadAt(header, 0)
+	return header.LeaderEpoch(), n == len(header)
 }

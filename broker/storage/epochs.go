@@ -47,8 +47,8 @@ func (e *leaderEpochs) latest() kafka.LeaderEpoch {
 	return e.entries[len(e.entries)-1].Epoch
 }
 
-// assign begins an epoch at an offset and tells whether the lineage has changed. Entries that begin there or later are
-// replaced: nothing was written under them.
+// assign begins an epoch at an offset and reports whether the lineage has changed. Entries that begin there or later
+// are replaced: nothing was written under them.
 func (e *leaderEpochs) assign(epoch kafka.LeaderEpoch, startOffset int64) bool {
 	if epoch <= e.latest() {
 		return false

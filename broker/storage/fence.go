@@ -60,7 +60,7 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 	l.epochs.dropAssigned() // nothing was written under it, and the leader may have records of older ones
 }
 
-// checkLeading tells whether records may be appended under an epoch; it needs mu.
+// checkLeading reports whether records may be appended under an epoch; it needs mu.
 func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
 	if l.leads && epoch == l.epoch && epoch >= l.epochs.latest() && !l.cutting || breakage.NoFence {
 		return nil
@@ -69,7 +69,7 @@ func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
 		l.topicPartition, epoch, kafka.NotLeaderOrFollower)
 }
 
-// checkFollowing tells whether the log may be changed after the leader of an epoch; it needs mu.
+// checkFollowing reports whether the log may be changed after the leader of an epoch; it needs mu.
 func (l *Log) checkFollowing(epoch kafka.LeaderEpoch) error {
 	if err := l.checkEpoch(epoch); err != nil || !l.leads {
 		return err
@@ -77,7 +77,7 @@ func (l *Log) checkFollowing(epoch kafka.LeaderEpoch) error {
 	return fmt.Errorf("%s is the leader in epoch %d, not a follower: %w", l.topicPartition, epoch, kafka.FencedLeaderEpoch)
 }
 
-// checkEpoch tells whether an epoch is the one in which the log leads or follows; it needs mu.
+// checkEpoch reports whether an epoch is the one in which the log leads or follows; it needs mu.
 func (l *Log) checkEpoch(epoch kafka.LeaderEpoch) error {
 	if epoch == l.epoch {
 		return nil

@@ -165,7 +165,7 @@ func (l *Log) planFlush() (flushWork, error) {
 	return work, nil
 }
 
-// epochsDue tells whether the epoch file must follow now: it lags behind in what no start would read. It needs mu.
+// epochsDue reports whether the epoch file must follow now: it lags behind in what no start would read. It needs mu.
 func (l *Log) epochsDue() bool {
 	return l.epochsStale < l.active().baseOffset
 }

@@ -31,7 +31,7 @@ func (l *Log) AppendFetched(epoch kafka.LeaderEpoch, records []byte) (end int64,
 	return l.EndOffset(), err
 }
 
-// firstBeginsEarlier tells whether the log start of the leader lies within its first batch: an empty log, which was
+// firstBeginsEarlier reports whether the log start of the leader lies within its first batch: an empty log, which was
 // begun at that offset, has to begin with the batch.
 func (l *Log) firstBeginsEarlier(records []byte) (baseOffset int64, found bool) {
 	end := l.EndOffset()
@@ -45,7 +45,7 @@ func (l *Log) firstBeginsEarlier(records []byte) (baseOffset int64, found bool) 
 	return first.BaseOffset(), first.VerifyCRC() == nil
 }
 
-// appendFetched tells whether the caller has to flush. No leadership begins meanwhile.
+// appendFetched reports whether the caller has to flush. No leadership begins meanwhile.
 func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow bool, err error) {
 	l.ruling <- struct{}{}
 	defer func() { <-l.ruling }()
@@ -53,7 +53,7 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 	if err != nil {
 		return false, err
 	}
-	sound, refused := checkFetched(records, l.EndOffset(), latest, epoch)
+	sound, rejected := checkFetched(records, l.EndOffset(), latest, epoch)
 	now := l.NowMs()
 	if len(sound) > 0 {
 		err = l.dir().checkReserve(len(sound), now)
@@ -63,7 +63,7 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 		n, flushNow, err = l.appendRun(sound, now)
 		sound = sound[n:]
 	}
-	if err = errors.Join(err, refused); err != nil {
+	if err = errors.Join(err, rejected); err != nil {
 		err = fmt.Errorf("append records from the leader to %s: %w", l.topicPartition, err)
 	}
 	return flushNow, err
@@ -83,7 +83,7 @@ func (l *Log) takesFetched(epoch kafka.LeaderEpoch) (latest kafka.LeaderEpoch, e
 // are to continue a log that ends at an offset and a leader epoch.
 func checkFetched(
 	records []byte, end int64, latest, leader kafka.LeaderEpoch,
-) (sound []byte, refused error) {
+) (sound []byte, rejected error) {
 	for rest := records; len(rest) > 0; {
 		batch, next, err := record.Next(rest)
 		if errors.Is(err, record.ErrShort) {

@@ -136,7 +136,7 @@ func (f *future) follow(extents []extent, pay func(bytes int64) error) error {
 	return f.check()
 }
 
-// hasDropped tells whether a segment is no part of the log any more.
+// hasDropped reports whether a segment is no part of the log any more.
 func (l *Log) hasDropped(s *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Known tells whether a partition exists in the cluster's metadata, and with which settings.
+// Known reports whether a partition exists in the cluster's metadata, and with which settings.
 type Known func(tp kafka.TopicPartition, id kafka.TopicID) (Config, bool)
 
 // LoadResult is what Load found.
@@ -192,7 +192,7 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 	other := m.logs[tp]
 	if other == nil {
 		m.logs[tp] = l
-		m.takeUpWish(l, saved)
+		m.resumeRequestedMove(l, saved)
 	} else {
 		delete(m.logs, tp)
 	}
@@ -219,7 +219,7 @@ func (m *loader) loadUnknown(dir *directory, folder string, tp kafka.TopicPartit
 		"this broker,")
 }
 
-// beganAnew tells whether a partition lies in another directory, too, and belongs there.
+// beganAnew reports whether a partition lies in another directory, too, and belongs there.
 func (m *Manager) beganAnew(dir *directory, tp kafka.TopicPartition, id kafka.TopicID) bool {
 	if m.env.assigned == nil {
 		return false
@@ -230,7 +230,7 @@ func (m *Manager) beganAnew(dir *directory, tp kafka.TopicPartition, id kafka.To
 	})
 }
 
-// hasRecords tells whether any segment in a folder holds something.
+// hasRecords reports whether any segment in a folder holds something.
 func hasRecords(fsys vfs.FS, folder string) bool {
 	names, err := fsys.List(folder)
 	if err != nil {

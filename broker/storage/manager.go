@@ -49,8 +49,8 @@ type ManagerOptions struct {
 	// Expected is the id of the directory that the metadata names, at any feature level. A log that Load finds only in
 	// another one is served there. Nil says that nobody knows.
 	Expected func(id kafka.TopicIDPartition) kafka.UUID
-	// Deleted tells whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not put
-	// aside. Nil says that nobody knows.
+	// Deleted reports whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not
+	// put aside. Nil says that nobody knows.
 	Deleted func(id kafka.TopicIDPartition) bool
 	// Deletion tells what has become of a partition's topic, if it was deleted. Nil says that no log is ever parked.
 	Deletion func(id kafka.TopicIDPartition) Deletion
@@ -87,9 +87,9 @@ type Manager struct {
 	changed  chan struct{}                         // a token when removal has grown
 	moveRate *limit.Bytes
 	toMove   chan struct{} // a token when there is a move that nobody works on
-	// wishing holds one token while it is changed, here and in the state database, where a log is to move. It is taken
-	// before mu.
-	wishing chan struct{}
+	// requestingMove holds one token while it is changed, here and in the state database, where a log is to move. It is
+	// taken before mu.
+	requestingMove chan struct{}
 	// parking holds one token while a parked log is opened, closed or deleted. It is taken before the locks of that log.
 	parking chan struct{}
 	// brokerEpoch is that of the broker's registration, which a clean stop leaves in the directories; −1: none.
@@ -143,12 +143,12 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		busy:    map[kafka.TopicPartition]chan struct{}{},
 		changed: make(chan struct{}, 1),
 
-		moveRate:  limit.NewBytes(0),
-		toMove:    make(chan struct{}, 1),
-		wishing:   make(chan struct{}, 1),
-		moves:     map[kafka.TopicIDPartition]*move{},
-		preferred: map[kafka.TopicPartition]*directory{},
-		damaged:   map[string]*directory{},
+		moveRate:       limit.NewBytes(0),
+		toMove:         make(chan struct{}, 1),
+		requestingMove: make(chan struct{}, 1),
+		moves:          map[kafka.TopicIDPartition]*move{},
+		preferred:      map[kafka.TopicPartition]*directory{},
+		damaged:        map[string]*directory{},
 
 		deletion: opts.Deletion,
 		parking:  make(chan struct{}, 1),

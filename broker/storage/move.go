@@ -51,8 +51,8 @@ func (m *Manager) SetMoveRate(perSecond int64) { m.moveRate.SetRate(float64(max(
 // Move has RunMoves bring the log of a partition to a directory, also after a restart; naming the one where it is ends
 // a move. If there is no log the error is UNKNOWN_TOPIC_OR_PARTITION, and one that is made later is made there.
 func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
-	m.wishing <- struct{}{}
-	defer func() { <-m.wishing }()
+	m.requestingMove <- struct{}{}
+	defer func() { <-m.requestingMove }()
 	l, to, err := m.planMove(tp, directory)
 	if l == nil {
 		return err
@@ -63,7 +63,7 @@ func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
 			return err
 		}
 	}
-	if err = m.env.store.Set(l.keys.kind(wishKind), appendHome(to.id)); err == nil {
+	if err = m.env.store.Set(l.keys.kind(targetKind), appendHome(to.id)); err == nil {
 		err = m.env.syncStore()
 	}
 	if err != nil {
@@ -140,12 +140,12 @@ func (mv *move) redirect(to *directory) {
 	}
 }
 
-// takeUpWish goes on with the move of a log that has just been opened; it needs mu.
-func (m *Manager) takeUpWish(l *Log, saved *savedLog) {
-	if saved == nil || saved.wish.IsZero() {
+// resumeRequestedMove goes on with the move of a log that has just been opened; it needs mu.
+func (m *Manager) resumeRequestedMove(l *Log, saved *savedLog) {
+	if saved == nil || saved.moveTarget.IsZero() {
 		return
 	}
-	to := m.directoryOf(saved.wish)
+	to := m.directoryOf(saved.moveTarget)
 	if to == nil {
 		m.env.logger.Warn("not moving log: its destination directory is not in log.dirs",
 			"partition", l.topicPartition.String())
@@ -234,8 +234,8 @@ func (m *Manager) attend(ctx context.Context, mv *move, name Naming) {
 
 // nextTurn tells where the log is to go. A move that is over is forgotten.
 func (m *Manager) nextTurn(mv *move, interrupt func()) (l *Log, to *directory, over bool) {
-	m.wishing <- struct{}{}
-	defer func() { <-m.wishing }()
+	m.requestingMove <- struct{}{}
+	defer func() { <-m.requestingMove }()
 	m.mu.Lock()
 	l, to, mv.interrupt = m.logOf(mv), mv.to, interrupt
 	if over = to == nil && mv.note == nil; over {
@@ -243,7 +243,7 @@ func (m *Manager) nextTurn(mv *move, interrupt func()) (l *Log, to *directory, o
 	}
 	m.mu.Unlock()
 	if over {
-		m.forgetKey(mv, wishKind)
+		m.forgetKey(mv, targetKind)
 	}
 	return l, to, over
 }

@@ -110,7 +110,7 @@ func (m *Manager) park(dir *directory, from *folder, tp kafka.TopicPartition, id
 		name = asideName(tp, id, parkedFolderSuffix)
 	}
 	keys := keysOf(id, tp.Partition)
-	err := errors.Join(m.env.store.Delete(keys.kind(moveKind)), m.env.store.Delete(keys.kind(wishKind)))
+	err := errors.Join(m.env.store.Delete(keys.kind(moveKind)), m.env.store.Delete(keys.kind(targetKind)))
 	if err == nil {
 		err = m.env.fs.Rename(from.path(), path.Join(dir.path, name))
 	}

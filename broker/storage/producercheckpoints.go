@@ -130,7 +130,7 @@ func (l *Log) savedProducers() (saved []savedProducers, err error) {
 	return saved, err
 }
 
-// fits tells whether a checkpoint is one of a log that ends at an offset: it is not past the end, and not of another
+// fits reports whether a checkpoint is one of a log that ends at an offset: it is not past the end, and not of another
 // lineage. The state database never knows more than the log. What the lineage was below the log start is forgotten,
 // so after the log start has moved back, the log or the checkpoint may lack the epoch.
 func (l *Log) fits(checkpoint savedProducers, endOffset int64) bool {

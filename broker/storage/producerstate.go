@@ -162,7 +162,7 @@ func nextSequence(last int32) int32 {
 }
 
 // update takes in a batch that is part of the log, with the marker that it holds if it ends a transaction. Batches come
-// in order of their offsets; their headers are enough. It tells whether a transaction was aborted.
+// in order of their offsets; their headers are enough. It reports whether a transaction was aborted.
 func (s *producerState) update(batch record.Batch, marker *record.EndMarker, appendedAt int64) (
 	aborted AbortedTransaction, found bool,
 ) {

@@ -199,11 +199,11 @@ func (m *modelLog) read(t *rapid.T) {
 		t.Fatalf("next offset %d instead of %d", result.NextOffset, next)
 	}
 	if len(got) < len(want) { // only the end of a segment may cut an answer short
-		atBorder := false
+		atBoundary := false
 		for _, info := range m.log.Segments() {
-			atBorder = atBorder || info.BaseOffset == result.NextOffset
+			atBoundary = atBoundary || info.BaseOffset == result.NextOffset
 		}
-		if !atBorder {
+		if !atBoundary {
 			t.Fatalf("read of %d ends at %d with %d of %d bytes", offset, result.NextOffset, len(got), len(want))
 		}
 	}

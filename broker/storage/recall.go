@@ -107,7 +107,7 @@ func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 	}
 }
 
-// recallAll tells whether no log lacks anything any more.
+// recallAll reports whether no log lacks anything any more.
 func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	var group errgroup.Group
 	group.SetLimit(recallsAtOnce)

@@ -162,7 +162,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 	for i, file := range files {
 		if i == 0 {
 			r.end = file.baseOffset
-		} else if gap, err := r.checkBorder(file); err != nil {
+		} else if gap, err := r.checkBound(file); err != nil {
 			return err
 		} else if gap {
 			r.log.dir().markTruncated(false)
@@ -198,10 +198,10 @@ func (r *recovery) checkStart(files []segmentFile) error {
 	return nil
 }
 
-// checkBorder compares the end of the segment before with the base of a file. Where compaction has removed the last
+// checkBound compares the end of the segment before with the base of a file. Where compaction has removed the last
 // batches of a segment the state database knows which base follows. Otherwise offsets are missing in between: what had
 // not been flushed is cut (gap), what the bucket has is given up here, and the rest is a loss.
-func (r *recovery) checkBorder(file segmentFile) (gap bool, err error) {
+func (r *recovery) checkBound(file segmentFile) (gap bool, err error) {
 	before := r.last()
 	state, known := r.states[before.baseOffset]
 	complete := known && state.Sealed && state.EndOffset == r.end && state.Size == before.state.Size
@@ -269,7 +269,7 @@ func (r *recovery) openSegment(file segmentFile, isLast bool) (bad *CorruptError
 	return r.scanSegment(s, file.size, isLast)
 }
 
-// trust tells whether a file need not be read, and what it holds then.
+// trust reports whether a file need not be read, and what it holds then.
 func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
 	if r.clean && isLast && file.size == 0 {
 		return emptyState(file.baseOffset), true

@@ -52,7 +52,7 @@ func (r *recovery) putInService() error {
 	return l.saveCheckpoint()
 }
 
-// isDurable tells whether all that was found had been synced before, so that nobody has to wait for the disk again.
+// isDurable reports whether all that was found had been synced before, so that nobody has to wait for the disk again.
 // After a clean stop that is so, and after any other where the log ends at the flushed offset and nothing was mended.
 func (r *recovery) isDurable() bool {
 	if r.scanned == len(r.opened) {

@@ -126,19 +126,19 @@ func TestALogThatIsLostIsToldOfWhatCameBeforeIt(t *testing.T) {
 	}
 	d := newDisk()
 	m, l := d.open(t, Config{}, tiered)
-	refused := func(when string) {
+	rejected := func(when string) {
 		t.Helper()
 		if _, err := tryAppend(l, produced(9, 2, 10, 3), 7, 1000); kafka.CodeOf(err) != kafka.NotEnoughReplicas {
 			t.Errorf("%s: %v", when, err)
 		}
 	}
-	refused("new")
+	rejected("new")
 	l.Lead(7)
 	away = errors.New("away")
 	if m.recallAll(t.Context(), recall) {
 		t.Error("nothing lacks although the bucket is away")
 	}
-	refused("with the bucket away")
+	rejected("with the bucket away")
 	reopen := func() {
 		t.Helper()
 		if err := m.Close(); err != nil {
@@ -147,7 +147,7 @@ func TestALogThatIsLostIsToldOfWhatCameBeforeIt(t *testing.T) {
 		m, l = d.open(t, Config{}, tiered)
 	}
 	reopen()
-	refused("after a stop")
+	rejected("after a stop")
 	l.Lead(7)
 	away = nil
 	for range 2 {

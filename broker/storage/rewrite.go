@@ -329,8 +329,8 @@ func (l *Log) removeFile(name string) error {
 	return nil
 }
 
-// rewriteFits tells whether a noted rewrite is one of the files there are: a note may outlive its rewrite if the state
-// database forgets in a crash that it was removed.
+// rewriteFits reports whether a noted rewrite is one of the files there are: a note may outlive its rewrite if the
+// state database forgets in a crash that it was removed.
 func (l *Log) rewriteFits(baseOffset int64, noted rewriteNote) (bool, error) {
 	name := segmentPath(l.folder().path(), baseOffset, logSuffix)
 	for _, candidate := range []string{name + cleanedSuffix, name} {

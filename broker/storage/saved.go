@@ -18,7 +18,7 @@ type savedLog struct {
 	oldCleaned int64
 	rewrites   map[int64]rewriteNote // by base offset
 	home       kafka.UUID            // of the directory to which it belongs; zero: nobody has noted that
-	wish       kafka.UUID            // of the directory to which it is to move; zero: it stays
+	moveTarget kafka.UUID            // of the directory to which it is to move; zero: it stays
 	note       *moveNote
 	err        error // the first thing that could not be understood
 }
@@ -73,8 +73,8 @@ func (s *savedLog) add(key, value []byte) {
 		s.cleaned, err = parseCleaned(value)
 	case homeKind:
 		s.home, err = parseHome(value)
-	case wishKind:
-		s.wish, err = parseHome(value)
+	case targetKind:
+		s.moveTarget, err = parseHome(value)
 	case moveKind:
 		s.note, err = parseMoveNote(value)
 	case oldCleanedKind:

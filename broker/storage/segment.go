@@ -126,8 +126,8 @@ func (s *segment) path(suffix string) string {
 	return segmentPath(s.folder.path(), s.baseOffset, suffix)
 }
 
-// isFull tells whether an index has no room for what another batch may add, after some that are still to be added: one
-// entry in each, and a last one in the time index when the segment is sealed.
+// isFull reports whether an index has no room for what another batch may add, after some that are still to be added:
+// one entry in each, and a last one in the time index when the segment is sealed.
 func (s *segment) isFull(maxIndexBytes int32, pending int) bool {
 	return len(s.indexes.offsets)/offsetEntrySize+pending >= int(maxIndexBytes)/offsetEntrySize ||
 		len(s.indexes.times)/timeEntrySize+pending >= int(maxIndexBytes)/timeEntrySize-1

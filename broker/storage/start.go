@@ -33,7 +33,7 @@ func (l *Log) MoveLogStart(offset int64) error {
 		l.epochsStale = epochsAllStale
 	}
 	l.mu.Unlock()
-	if err := l.saveBorder(); err != nil {
+	if err := l.saveBound(); err != nil {
 		return err
 	}
 	l.unsyncedStarts.Add(-1)
@@ -43,7 +43,7 @@ func (l *Log) MoveLogStart(offset int64) error {
 // SyncLogStart returns nil only if the log start offset is durable, even if another caller is still moving it.
 func (l *Log) SyncLogStart() error {
 	if l.unsyncedStarts.Load() > 0 {
-		if err := l.saveBorder(); err != nil {
+		if err := l.saveBound(); err != nil {
 			return err
 		}
 	}
@@ -75,11 +75,11 @@ func (l *Log) RestoreLogStart() error {
 	l.unsaved.Store(true)
 	l.env.logger.Info("moved the log start offset back to the first remote segment",
 		"partition", l.topicPartition.String(), "from", start, "to", remote.StartOffset)
-	return l.saveBorder()
+	return l.saveBound()
 }
 
-// saveBorder makes the checkpoint durable, so that no file is removed which the state database still believes in.
-func (l *Log) saveBorder() error {
+// saveBound makes the checkpoint durable, so that no file is removed which the state database still believes in.
+func (l *Log) saveBound() error {
 	if err := l.saveCheckpoint(); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (l *Log) saveBorder() error {
 
 // MoveLocalStart drops the local segments that end at or below an offset, never the active one, and returns how many.
 // That what they hold is in the bucket, or of no use to anybody any more, is the caller's to know; the reason goes to
-// the log. The new border is published before the files go.
+// the log. The new bound is published before the files go.
 func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err error) {
 	return l.moveLocalStart(func() int64 { return offset }, reason)
 }
@@ -117,7 +117,7 @@ func (l *Log) moveLocalStart(offset func() int64, reason string) (removed int, e
 	if err != nil || len(dropped) == 0 {
 		return 0, err
 	}
-	if err := l.saveBorder(); err != nil {
+	if err := l.saveBound(); err != nil {
 		return 0, err
 	}
 	for _, s := range dropped {
@@ -133,8 +133,8 @@ func (l *Log) moveLocalStart(offset func() int64, reason string) (removed int, e
 // settleAndTake flushes first if the state database still lacks what it should know of a segment that goes: the
 // producers at its end are the state that the rest of the log begins with.
 func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
-	if border, settled := l.settledBelow(offset); settled { // then a flush, however long, is of other segments
-		return l.takeBelow(border), nil
+	if bound, settled := l.settledBelow(offset); settled { // then a flush, however long, is of other segments
+		return l.takeBelow(bound), nil
 	}
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
@@ -153,7 +153,7 @@ func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
 
 // settledBelow tells where the segments end that lie below an offset, and whether no flush has anything left to do for
 // them.
-func (l *Log) settledBelow(offset int64) (border int64, settled bool) {
+func (l *Log) settledBelow(offset int64) (bound int64, settled bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

@@ -30,7 +30,7 @@ const (
 	cleanedKind    = 'k'
 	oldCleanedKind = 'd'
 	homeKind       = 'h'
-	wishKind       = 'f'
+	targetKind     = 'f'
 	moveKind       = 'm'
 	rewriteKind    = 'w'
 

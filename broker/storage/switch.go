@@ -60,7 +60,7 @@ func (f *future) complete() error {
 	if lacking > 16*closeEnough { // the log cleaner has come in between, or a burst of records
 		return errNotNow
 	}
-	if err := l.saveBorder(); err != nil { // segments that have just expired must not be missed
+	if err := l.saveBound(); err != nil { // segments that have just expired must not be missed
 		return err
 	}
 	if err := f.follow(extents, nil); err != nil {

@@ -71,8 +71,8 @@ func collectAborted(into []AbortedTransaction, data []byte, start, end int64) (_
 	return into, false
 }
 
-// checkTransactionIndex tells whether the entries are those of a segment: in the order of their markers, each of which
-// lies in the segment.
+// checkTransactionIndex reports whether the entries are those of a segment: in the order of their markers, each of
+// which lies in the segment.
 func checkTransactionIndex(data []byte, baseOffset, endOffset int64) error {
 	entries, err := ParseTransactionIndex(data)
 	if err != nil || len(entries) == 0 {

@@ -56,8 +56,9 @@ type TransactionStart struct {
 	BumpsEpoch bool
 }
 
-// BeginVerification tells whether the transaction coordinator must be asked before the batch may be appended, and gives
-// the guard to append it with. NoGuard is the answer while the producer's transaction is open: it was asked before.
+// BeginVerification reports whether the transaction coordinator must be asked before the batch may be appended, and
+// gives the guard to append it with. NoGuard is the answer while the producer's transaction is open: it was asked
+// before.
 func (l *Log) BeginVerification(start TransactionStart) VerificationGuard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,7 +86,7 @@ func (s *producerState) beginVerification(start TransactionStart, now int64) Ver
 // EndVerification takes the answer to a question that BeginVerification said must be asked. refused says that the batch
 // may not be appended, now or later: then nothing is left of it. What is to be sent again keeps its place before the
 // batches behind it.
-func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationGuard, refused bool) {
+func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := producerEpoch{producerID, epoch}
@@ -94,12 +95,12 @@ func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationG
 		return // the transaction has begun, or a marker has come
 	}
 	known.questions--
-	if refused && known.questions == 0 {
+	if rejected && known.questions == 0 {
 		delete(l.producers.verifications, key)
 	}
 }
 
-// inTransaction tells whether a producer, which may be nil, has a transaction open under an epoch.
+// inTransaction reports whether a producer, which may be nil, has a transaction open under an epoch.
 func (p *producer) inTransaction(epoch int16) bool {
 	return p != nil && p.txnFirstOffset >= 0 && p.epoch == epoch
 }

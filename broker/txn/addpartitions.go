@@ -19,11 +19,11 @@ type Add struct {
 func (t Transaction) Add(event Add) Decision {
 	switch {
 	case t.State.prepared():
-		return refuse(kafka.ConcurrentTransactions)
+		return reject(kafka.ConcurrentTransactions)
 	case t.ID == NoProducer.ID, t.ID != event.Producer.ID:
-		return refuse(kafka.InvalidProducerIDMapping)
+		return reject(kafka.InvalidProducerIDMapping)
 	case t.Epoch != event.Producer.Epoch:
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	case t.State == Ongoing && !slices.ContainsFunc(event.Partitions, t.lacks):
 		return Decision{Next: t, Answer: NoProducer}
 	}
@@ -39,8 +39,8 @@ func (t Transaction) Add(event Add) Decision {
 
 func (t Transaction) lacks(tp kafka.TopicPartition) bool { return !t.has(tp) }
 
-// Verify tells whether a producer may write to a partition as part of its transaction. It changes nothing. A partition
-// that has not joined is one whose transaction must be aborted: its records would never get a marker.
+// Verify reports whether a producer may write to a partition as part of its transaction. It changes nothing. A
+// partition that has not joined is one whose transaction must be aborted: its records would never get a marker.
 func (t Transaction) Verify(producer Producer, tp kafka.TopicPartition) error {
 	switch {
 	case t.ID == NoProducer.ID, t.ID != producer.ID:

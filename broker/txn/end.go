@@ -28,19 +28,19 @@ func (t Transaction) End(event End) Decision {
 	again := overflown || t.Epoch == event.Producer.Epoch+1
 	switch {
 	case t.State.prepared():
-		return refuse(kafka.ConcurrentTransactions)
+		return reject(kafka.ConcurrentTransactions)
 	case t.ID == NoProducer.ID, t.ID != event.Producer.ID && !overflown:
-		return refuse(kafka.InvalidProducerIDMapping)
+		return reject(kafka.InvalidProducerIDMapping)
 	case !current && !again, !current && (t.State == Ongoing || t.State == Empty):
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	case again && t.State == outcome(event.Commit):
 		return Decision{Next: t, Answer: t.Producer}
 	case again && t.State == CompleteAbort:
 		// A client that repeats itself would ask for an abort. So its time was over, or another producer has begun, while
 		// the commit was on its way: it is fenced, which it recovers from, and not in a state that cannot be.
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	case again, t.State != Ongoing && event.Commit:
-		return refuse(kafka.InvalidTxnState)
+		return reject(kafka.InvalidTxnState)
 	}
 	// An abort is taken in each state: a client whose records failed may not know whether any partition has joined.
 	return t.prepare(event)
@@ -50,17 +50,17 @@ func (t Transaction) End(event End) Decision {
 func (t Transaction) endClassic(event End) Decision {
 	switch {
 	case t.ID == NoProducer.ID, t.ID != event.Producer.ID:
-		return refuse(kafka.InvalidProducerIDMapping)
+		return reject(kafka.InvalidProducerIDMapping)
 	case t.Epoch != event.Producer.Epoch:
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	case t.State.prepared():
-		return refuse(kafka.ConcurrentTransactions)
+		return reject(kafka.ConcurrentTransactions)
 	case t.State == Ongoing:
 		return t.prepare(event)
 	case t.State == outcome(event.Commit):
 		return Decision{Next: t, Answer: NoProducer}
 	}
-	return refuse(kafka.InvalidTxnState)
+	return reject(kafka.InvalidTxnState)
 }
 
 // Fence aborts a transaction in place of its producer, which can do nothing with its epoch from then on: because

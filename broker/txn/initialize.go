@@ -19,9 +19,9 @@ type Initialize struct {
 func (t Transaction) Initialize(event Initialize) Decision {
 	switch {
 	case t.State.prepared():
-		return refuse(kafka.ConcurrentTransactions)
+		return reject(kafka.ConcurrentTransactions)
 	case event.Owner != NoProducer && !t.mayOwn(event.Owner):
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	case t.State == Ongoing:
 		fenced := t.Fence(event.UnusedID, event.NowMs)
 		if fenced.Err == nil {
@@ -54,15 +54,15 @@ func (t Transaction) Initialize(event Initialize) Decision {
 		// The answer to the same question got lost. Nobody can have begun since: that would have reset LastEpoch.
 		next.PreviousID = t.PreviousID
 	default:
-		return refuse(kafka.ProducerFenced)
+		return reject(kafka.ProducerFenced)
 	}
 	next.State, next.Partitions = Empty, nil
 	next.TimeoutMs, next.StartedMs, next.UpdatedMs = event.TimeoutMs, -1, event.NowMs
 	return Decision{Next: next, Write: true, Answer: next.Producer}
 }
 
-// mayOwn tells whether a producer that asks for a new epoch may be the one that the id belongs to. The last case is one
-// that did not get the answer with its new id.
+// mayOwn reports whether a producer that asks for a new epoch may be the one that the id belongs to. The last case is
+// one that did not get the answer with its new id.
 func (t Transaction) mayOwn(owner Producer) bool {
 	return t.ID == NoProducer.ID || owner.ID == t.ID || owner.ID == t.PreviousID && owner.Epoch >= lastEpoch
 }

@@ -63,7 +63,7 @@ func (f Findings) Add(records [][]byte) error {
 	return nil
 }
 
-// Orphan tells whether a transaction is one, and how it has to end. It was open in the partition before all
+// Orphan reports whether a transaction is one, and how it has to end. It was open in the partition before all
 // coordinators were asked, and still is. Only an epoch of its own shows that a commit was that of this transaction.
 func (f Findings) Orphan(producer Producer, tp kafka.TopicPartition) (end record.ControlType, orphan bool) {
 	t, known := f[producer.ID]

@@ -197,7 +197,7 @@ func appendError(err error) error {
 }
 
 // marked takes note of partitions that have their marker. When none is left the transaction is complete, and what was
-// waiting for that goes on. It tells whether the markers of this transaction are still to be written.
+// waiting for that goes on. It reports whether the markers of this transaction are still to be written.
 func (r *registry) marked(j job, done []kafka.TopicPartition) (goesOn bool) {
 	e, ok := r.ids[j.id]
 	if !ok || e.State != j.transaction.State || e.Producer != j.transaction.Producer {

@@ -71,7 +71,7 @@ func (c *Coordinator) AddPartitions(ctx context.Context, id string, producer Pro
 	return failed
 }
 
-// Verify tells whether partitions have joined a producer's transaction: it puts an error or nil for each into errs,
+// Verify reports whether partitions have joined a producer's transaction: it puts an error or nil for each into errs,
 // which nobody may touch before the promise is kept. The outcome's error is one for all.
 func (c *Coordinator) Verify(id string, producer Producer, partitions []kafka.TopicPartition, errs []error) *Promise {
 	return c.serve(id, func(t Transaction) Decision {
@@ -104,7 +104,7 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (Transaction, err
 	outcome := await(ctx, c.serve(id, func(t Transaction) Decision {
 		found = t
 		if t.ID == NoProducer.ID {
-			return refuse(kafka.TransactionalIDNotFound)
+			return reject(kafka.TransactionalIDNotFound)
 		}
 		return Decision{Next: t, Answer: NoProducer}
 	}))

@@ -68,12 +68,12 @@ type Decision struct {
 // errNeedsProducerID refuses an event for which no unused producer id was at hand. Clients ask again.
 var errNeedsProducerID = fmt.Errorf("no producer id is available yet: %w", kafka.CoordinatorLoadInProgress)
 
-func refuse(code kafka.Errno) Decision { return Decision{Err: code, Answer: NoProducer} }
+func reject(code kafka.Errno) Decision { return Decision{Err: code, Answer: NoProducer} }
 
 // exhausted tells that the producer id has no further epoch to give to a client.
 func (t Transaction) exhausted() bool { return t.Epoch >= lastEpoch }
 
-// has tells whether a partition has joined.
+// has reports whether a partition has joined.
 func (t Transaction) has(tp kafka.TopicPartition) bool {
 	_, found := slices.BinarySearchFunc(t.Partitions, tp, comparePartitions)
 	return found

@@ -251,7 +251,7 @@ func TestPR03DecodingAMebibyteNeverAllocatesMoreThanEight(t *testing.T) {
 	if raceEnabled {
 		t.Skip("allocations are not those of the program under the race detector")
 	}
-	refused := 0
+	rejected := 0
 	eachDecoded(t, func(t *testing.T, api API, version int16) {
 		if version != api.ServedFrom && version != api.FlexibleFrom && version != api.Max {
 			return // the versions in between differ by a few fixed fields; the estimate is held against each below
@@ -266,11 +266,11 @@ func TestPR03DecodingAMebibyteNeverAllocatesMoreThanEight(t *testing.T) {
 				t.Errorf("body %d of %d bytes: %d bytes were allocated (error %v)", i, len(body), allocated, err)
 			}
 			if err != nil {
-				refused++
+				rejected++
 			}
 		}
 	})
-	if refused == 0 {
+	if rejected == 0 {
 		t.Error("no body was refused: these are not the worst ones")
 	}
 }

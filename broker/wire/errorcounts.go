@@ -56,7 +56,7 @@ func findAllErrorFields() map[int16]errorFields {
 	return all
 }
 
-// findErrorFields also tells whether there are any.
+// findErrorFields also reports whether there are any.
 func findErrorFields(of reflect.Type) (fields errorFields, found bool) {
 	fields.code = -1
 	for i := range of.NumField() {

@@ -46,7 +46,7 @@ func CheckPrefix(prefix []byte, frameSize int32) error {
 	return nil
 }
 
-// beyondApiVersions tells whether a client asks for ApiVersions in a version that did not exist when this broker was
+// beyondApiVersions reports whether a client asks for ApiVersions in a version that did not exist when this broker was
 // built. That is the one question that must be answered whatever its version.
 func beyondApiVersions(key, version int16) bool {
 	return key == KeyApiVersions && version > mustAPI(KeyApiVersions).Max

@@ -214,8 +214,8 @@ func LookupAPI(key int16) (API, bool) {
 	return API{}, false
 }
 
-// Serves tells whether requests of the version are handled.
+// Serves reports whether requests of the version are handled.
 func (a API) Serves(version int16) bool { return version >= a.ServedFrom && version <= a.Max }
 
-// Flexible tells whether the version has compact lengths and tagged fields.
+// Flexible reports whether the version has compact lengths and tagged fields.
 func (a API) Flexible(version int16) bool { return version >= a.FlexibleFrom }

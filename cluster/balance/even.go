@@ -19,7 +19,7 @@ func (p *planner) listMovable() {
 }
 
 // level has the broker with the highest load give to that with the lowest, and so on, as long as two differ by more
-// than is allowed and give finds something. It tells whether anything has moved.
+// than is allowed and give finds something. It reports whether anything has moved.
 func (p *planner) level(load func(*broker) int64, allowed int64, give func(from, to *broker) bool) (moved bool) {
 	order := slices.Clone(p.open)
 	barren := make([]bool, len(order)*len(order)) // pairs for which nothing was found
@@ -52,7 +52,7 @@ func (p *planner) level(load func(*broker) int64, allowed int64, give func(from,
 	return moved
 }
 
-// staysSpread tells whether the partition is in as many racks as before if a replica goes from one broker to another.
+// staysSpread reports whether the partition is in as many racks as before if a replica goes from one broker to another.
 func (one *partition) staysSpread(from, to *broker) bool {
 	return from.rack == to.rack || one.inRack(to.rack) < one.inRack(from.rack)
 }

@@ -34,7 +34,7 @@ const (
 )
 
 // adopt links the existing topics that are empty, a prefix of the source's, or left by a deleted link to that source.
-func (p *pass) adopt(ctx context.Context, topics []image.Heading) error {
+func (p *pass) adopt(ctx context.Context, topics []image.TopicInfo) error {
 	var changes []command.LinkChange
 	examined, start := logs{}, time.Now()
 	examining, cancel := context.WithTimeout(ctx, pollTimeout/2) // the poll still has to create the new topics
@@ -94,7 +94,7 @@ func (p *pass) adopt(ctx context.Context, topics []image.Heading) error {
 }
 
 // continueSealed starts to copy the topics that have not changed since they were examined.
-func (p *pass) continueSealed(ctx context.Context, sealed []image.Heading, examined, final logs) error {
+func (p *pass) continueSealed(ctx context.Context, sealed []image.TopicInfo, examined, final logs) error {
 	if current, _ := p.Metadata.Image().Link(p.name); current == nil || current.Revision != p.link.Revision {
 		return fmt.Errorf("the link has changed: %w", kafka.InvalidUpdateVersion)
 	}
@@ -116,8 +116,8 @@ func (p *pass) continueSealed(ctx context.Context, sealed []image.Heading, exami
 	return p.propose(ctx, cmd)
 }
 
-func (l logs) checkUnchanged(topic image.Heading, before logs) error {
-	if blockers := l.unsettled([]image.Heading{topic}); len(blockers) > 0 {
+func (l logs) checkUnchanged(topic image.TopicInfo, before logs) error {
+	if blockers := l.unsettled([]image.TopicInfo{topic}); len(blockers) > 0 {
 		return errors.New(blockers[0])
 	}
 	for _, tp := range partitionsOf(topic) {
@@ -129,7 +129,7 @@ func (l logs) checkUnchanged(topic image.Heading, before logs) error {
 }
 
 // keep gives an existing topic the settings of --keep, which no longer follow the source.
-func (p *pass) keep(ctx context.Context, topic image.Heading, link *image.TopicLink) error {
+func (p *pass) keep(ctx context.Context, topic image.TopicInfo, link *image.TopicLink) error {
 	own, cmd := ownConfigs(topic.Name, true), command.AlterConfigs{Resource: command.ResourceTopic, Name: topic.Name}
 	link.Keep, link.Configs = true, maps.Clone(link.Configs)
 	for _, name := range slices.Sorted(maps.Keys(own)) {
@@ -144,7 +144,7 @@ func (p *pass) keep(ctx context.Context, topic image.Heading, link *image.TopicL
 }
 
 // examine checks that an existing topic can continue as a copy, and returns the logs that it has judged.
-func (p *pass) examine(ctx context.Context, topic image.Heading, from *source.Topic) (logs, error) {
+func (p *pass) examine(ctx context.Context, topic image.TopicInfo, from *source.Topic) (logs, error) {
 	left := topic.Link.Is(image.LinkStopped) && topic.Link.Reason == image.StopLinkDeleted
 	switch {
 	case from.Err != nil:
@@ -167,9 +167,9 @@ func (p *pass) examine(ctx context.Context, topic image.Heading, from *source.To
 }
 
 // checkPrefix checks that the source has the last batch of each partition, unless that is known.
-func (p *pass) checkPrefix(ctx context.Context, topic image.Heading, known bool) (logs, error) {
-	found := p.collect(ctx, []image.Heading{topic}, ReportRequest{Flush: true, LastBatch: !known})
-	if blockers := found.unreported([]image.Heading{topic}); len(blockers) > 0 {
+func (p *pass) checkPrefix(ctx context.Context, topic image.TopicInfo, known bool) (logs, error) {
+	found := p.collect(ctx, []image.TopicInfo{topic}, ReportRequest{Flush: true, LastBatch: !known})
+	if blockers := found.unreported([]image.TopicInfo{topic}); len(blockers) > 0 {
 		return nil, errors.New(blockers[0])
 	}
 	reading, ctx := errgroup.WithContext(ctx)
@@ -182,7 +182,7 @@ func (p *pass) checkPrefix(ctx context.Context, topic image.Heading, known bool)
 	return found, reading.Wait()
 }
 
-func (p *pass) checkLastBatch(ctx context.Context, topic image.Heading, tp kafka.TopicPartition, r *Report) error {
+func (p *pass) checkLastBatch(ctx context.Context, topic image.TopicInfo, tp kafka.TopicPartition, r *Report) error {
 	switch read, err := p.source(p.link).Read(ctx, tp, r.End-1, 1); {
 	case err != nil && !errors.Is(err, kafka.OffsetOutOfRange):
 		return fmt.Errorf("failed to compare %s with the source: %w", tp, err)

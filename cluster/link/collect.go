@@ -17,17 +17,17 @@ func (s *Service) serveReports(ctx context.Context, request ReportRequest) ([]Re
 	return s.options.Reports(ctx, request), nil
 }
 
-func (t *task) collect(ctx context.Context, topics []image.Heading, request ReportRequest) logs {
+func (t *task) collect(ctx context.Context, topics []image.TopicInfo, request ReportRequest) logs {
 	return Collect(ctx, t.Metadata.Image, t.Brokers, topics, request)
 }
 
 // Collect asks the leaders of some topics. It drops reports from earlier leader epochs.
-func Collect(ctx context.Context, current func() *image.Image, brokers rpc.Brokers, topics []image.Heading,
+func Collect(ctx context.Context, current func() *image.Image, brokers rpc.Brokers, topics []image.TopicInfo,
 	request ReportRequest,
 ) map[kafka.TopicPartition]*Report {
 	img, requests := current(), map[kafka.BrokerID]ReportRequest{}
-	for _, heading := range topics {
-		topic, found := img.TopicByID(heading.ID)
+	for _, info := range topics {
+		topic, found := img.TopicByID(info.ID)
 		if !found {
 			continue
 		}
@@ -47,7 +47,7 @@ func Collect(ctx context.Context, current func() *image.Image, brokers rpc.Broke
 			report := &result.Response[i]
 			p, exists := img.PartitionByID(report.Partition)
 			if exists && p.Leader == result.Broker && p.Epoch == report.LeaderEpoch {
-				topic, _ := img.HeadingByID(report.Partition.ID)
+				topic, _ := img.TopicInfoByID(report.Partition.ID)
 				found[kafka.TopicPartition{Topic: topic.Name, Partition: report.Partition.Partition}] = report
 			}
 		}

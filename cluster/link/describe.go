@@ -22,7 +22,7 @@ const (
 
 func (t *task) status(ctx context.Context, link *image.Link) Status {
 	topics, known := t.Metadata.Image().LinkTopics(t.name), t.snapshot()
-	linked := slices.DeleteFunc(slices.Clone(topics), func(topic image.Heading) bool { return !topic.Linked() })
+	linked := slices.DeleteFunc(slices.Clone(topics), func(topic image.TopicInfo) bool { return !topic.Linked() })
 	collecting, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	found := t.collect(collecting, linked, ReportRequest{})
@@ -57,7 +57,7 @@ func (t *task) status(ctx context.Context, link *image.Link) Status {
 	return s
 }
 
-func (s *Status) addReports(topic image.Heading, found logs, now time.Time) {
+func (s *Status) addReports(topic image.TopicInfo, found logs, now time.Time) {
 	if topic.Link.CopiedAgain {
 		whole := Range{TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: -1}}
 		s.Events = append(s.Events, Event{EventCopiedAgain, whole, topic.Link.LinkedAt})
@@ -106,7 +106,7 @@ func (s *Status) summarize() {
 }
 
 // describeTopics also takes a sample of each topic's progress, and notes the source's ends.
-func (t *task) describeTopics(topics []image.Heading, found logs) []TopicStatus {
+func (t *task) describeTopics(topics []image.TopicInfo, found logs) []TopicStatus {
 	all, now := make([]TopicStatus, len(topics)), time.Now()
 	for i, topic := range topics {
 		t.note(topic.ID, func(known *topicKnowledge) { all[i] = describeTopic(topic, found, known, now) })
@@ -114,7 +114,7 @@ func (t *task) describeTopics(topics []image.Heading, found logs) []TopicStatus 
 	return all
 }
 
-func describeTopic(topic image.Heading, found logs, known *topicKnowledge, now time.Time) TopicStatus {
+func describeTopic(topic image.TopicInfo, found logs, known *topicKnowledge, now time.Time) TopicStatus {
 	s := TopicStatus{Topic: topic.Name, Partitions: int(topic.PartitionCount)}
 	s.SourceRetentionMs = cmp.Or(known.retentionMs, -1)
 	if known.history.levelAt.IsZero() {
@@ -149,7 +149,7 @@ func describeTopic(topic image.Heading, found logs, known *topicKnowledge, now t
 }
 
 // sourceEnds returns the source's end offsets by partition. An earlier one stays where the leader knows none.
-func (l logs) sourceEnds(topic image.Heading, before []int64) []int64 {
+func (l logs) sourceEnds(topic image.TopicInfo, before []int64) []int64 {
 	ends := make([]int64, topic.PartitionCount)
 	copy(ends, before)
 	for i, tp := range partitionsOf(topic) {
@@ -160,7 +160,7 @@ func (l logs) sourceEnds(topic image.Heading, before []int64) []int64 {
 	return ends
 }
 
-func (s *TopicStatus) describeCopy(topic image.Heading, found logs, known *topicKnowledge, now time.Time) {
+func (s *TopicStatus) describeCopy(topic image.TopicInfo, found logs, known *topicKnowledge, now time.Time) {
 	h := &known.history
 	s.State = Following
 	current, complete, behind := sample{at: now}, true, time.Duration(0)

@@ -24,7 +24,7 @@ func ReadEnds(ctx context.Context, client *source.Client, img *image.Image, meta
 ) Ends {
 	var partitions []kafka.TopicPartition
 	for _, name := range topics {
-		topic, _ := img.Heading(name)
+		topic, _ := img.TopicInfo(name)
 		from, count := metadata.Topic(name), topic.PartitionCount
 		if topic.Link != nil && (!topic.Linked() || gone(topic, from) || topic.Link.Reason == image.StopGone ||
 			topic.Link.Reason == image.StopRenamed) {
@@ -62,7 +62,7 @@ func (e Ends) Behind(img *image.Image, reports map[kafka.TopicPartition]*Report,
 ) []string {
 	behind := map[string]bool{}
 	for tp, end := range e {
-		topic, _ := img.Heading(tp.Topic)
+		topic, _ := img.TopicInfo(tp.Topic)
 		if reports[tp].Copied(topic, tp.Partition, decided(tp.Topic)) < end {
 			behind[tp.Topic] = true
 		}
@@ -71,7 +71,7 @@ func (e Ends) Behind(img *image.Image, reports map[kafka.TopicPartition]*Report,
 }
 
 // Copied returns the offset below which consumers can read the source's records here. r may be nil.
-func (r *Report) Copied(topic image.Heading, partition int32, decided bool) int64 {
+func (r *Report) Copied(topic image.TopicInfo, partition int32, decided bool) int64 {
 	if r == nil || topic.Link == nil || topic.Link.Forced && topic.Link.State >= image.LinkEnding {
 		return 0 // a forced promotion may have aborted transactions below its cut
 	}

@@ -28,9 +28,9 @@ const (
 type sourceConfigs = source.Result[map[string]source.Config]
 
 // follow creates the fresh topics, replaces some with new copies, and updates the partitions and settings of the rest.
-func (p *pass) follow(ctx context.Context, fresh []*source.Topic, again []image.Heading) error {
+func (p *pass) follow(ctx context.Context, fresh []*source.Topic, again []image.TopicInfo) error {
 	img := p.Metadata.Image()
-	copying := slices.DeleteFunc(inState(img.LinkTopics(p.name), image.LinkCopying), func(topic image.Heading) bool {
+	copying := slices.DeleteFunc(inState(img.LinkTopics(p.name), image.LinkCopying), func(topic image.TopicInfo) bool {
 		from := p.metadata.Topic(topic.Name)
 		return from == nil || from.Err != nil || replaced(topic, from)
 	})
@@ -100,7 +100,7 @@ func (t *task) warnOf(id kafka.TopicID, warning string) {
 }
 
 // dueConfigs returns the topics whose settings were read longest ago.
-func (p *pass) dueConfigs(topics []image.Heading) []string {
+func (p *pass) dueConfigs(topics []image.TopicInfo) []string {
 	names := namesOf(topics)
 	if p.allConfigs || len(topics) <= configsPerPoll {
 		return names
@@ -176,7 +176,7 @@ func (p *pass) planNew(img *image.Image, from *source.Topic, read sourceConfigs,
 }
 
 // followedConfigs is CopiedConfigs for a topic that is linked already. It keeps what is known if the read has failed.
-func (t *task) followedConfigs(img *image.Image, topic image.Heading, read sourceConfigs) (
+func (t *task) followedConfigs(img *image.Image, topic image.TopicInfo, read sourceConfigs) (
 	copied map[string]string, rejected []string,
 ) {
 	if errors.Is(read.Err, kafka.TopicAuthorizationFailed) && len(topic.Link.Configs) == 0 {
@@ -187,7 +187,7 @@ func (t *task) followedConfigs(img *image.Image, topic image.Heading, read sourc
 	return CopiedConfigs(topic.Name, read.Value, topic.Link.Keep, t.Settings(img))
 }
 
-func (p *pass) planUpdate(img *image.Image, topic image.Heading, configs map[string]sourceConfigs) (
+func (p *pass) planUpdate(img *image.Image, topic image.TopicInfo, configs map[string]sourceConfigs) (
 	update command.FollowedTopic, changed bool,
 ) {
 	from := p.metadata.Topic(topic.Name)

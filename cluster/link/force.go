@@ -67,7 +67,7 @@ func (p *promotion) keepsOutcome(open Transaction) bool {
 }
 
 // askLostSource reads the ends from whatever part of the source responds.
-func (p *promotion) askLostSource(ctx context.Context, others []image.Heading) (view sourceView) {
+func (p *promotion) askLostSource(ctx context.Context, others []image.TopicInfo) (view sourceView) {
 	const unknown = "records and commits since the last contact are missing, and cannot be listed"
 	if p.link == nil {
 		p.warn("the link was deleted: %s", unknown)
@@ -147,7 +147,7 @@ func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
 	var places []int
 	for i, open := range p.result.Transactions {
 		decisions[i].Reason = "the source's decision is unknown"
-		topic, _ := p.Metadata.Image().Heading(open.Topic)
+		topic, _ := p.Metadata.Image().TopicInfo(open.Topic)
 		if view.metadata == nil || topic.Link == nil || topic.Link.Reason != "" ||
 			gone(topic, view.metadata.Topic(open.Topic)) || view.diverges(open.TopicPartition, final[open.TopicPartition]) {
 			continue
@@ -166,7 +166,7 @@ func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
 }
 
 // warnOfTorn names the producers whose last transactions may be complete in some partitions and not in others.
-func (p *promotion) warnOfTorn(found logs, topics []image.Heading, view sourceView) {
+func (p *promotion) warnOfTorn(found logs, topics []image.TopicInfo, view sourceView) {
 	ids, written, doubtful := found.producers(p.topics), map[int64][]string{}, map[int64]bool{}
 	for _, tp := range partitionsOf(topics...) {
 		r := found[tp]
@@ -190,8 +190,8 @@ func (p *promotion) warnOfTorn(found logs, topics []image.Heading, view sourceVi
 }
 
 // recall repeats what earlier promotions with --now have cost, because their response may have been lost.
-func (p *promotion) recall(promoted []image.Heading) {
-	promoted = slices.DeleteFunc(promoted, func(topic image.Heading) bool { return !topic.Link.Forced })
+func (p *promotion) recall(promoted []image.TopicInfo) {
+	promoted = slices.DeleteFunc(promoted, func(topic image.TopicInfo) bool { return !topic.Link.Forced })
 	for _, topic := range promoted {
 		for i, cut := range topic.Link.Cuts {
 			if cut.SourceEnd > cut.Offset {

@@ -33,7 +33,7 @@ func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
 
 // lastEpochs returns the leader epoch of each log's last batch, where the source has reported an end with an epoch.
 // One without has an old message format, whose batches get their epoch here.
-func (l logs) lastEpochs(topics []image.Heading, ends offsets) map[kafka.TopicPartition]kafka.LeaderEpoch {
+func (l logs) lastEpochs(topics []image.TopicInfo, ends offsets) map[kafka.TopicPartition]kafka.LeaderEpoch {
 	epochs := map[kafka.TopicPartition]kafka.LeaderEpoch{}
 	for _, tp := range partitionsOf(topics...) {
 		if r := l[tp]; r != nil && r.LastEpoch >= 0 && ends[tp].Err == nil && ends[tp].Value.LeaderEpoch >= 0 {
@@ -47,7 +47,7 @@ func noReport(tp kafka.TopicPartition) string {
 	return fmt.Sprintf("%s has no responding leader in this cluster", tp)
 }
 
-func (l logs) unreported(topics []image.Heading) (blockers []string) {
+func (l logs) unreported(topics []image.TopicInfo) (blockers []string) {
 	for _, tp := range partitionsOf(topics...) {
 		if l[tp] == nil {
 			blockers = append(blockers, noReport(tp))
@@ -57,7 +57,7 @@ func (l logs) unreported(topics []image.Heading) (blockers []string) {
 }
 
 // unsettled names the partitions whose end might still change in an election.
-func (l logs) unsettled(topics []image.Heading) []string {
+func (l logs) unsettled(topics []image.TopicInfo) []string {
 	blockers := l.unreported(topics)
 	for _, tp := range partitionsOf(topics...) {
 		if r := l[tp]; r != nil && (!r.Settled || r.HighWatermark != r.End) {
@@ -67,7 +67,7 @@ func (l logs) unsettled(topics []image.Heading) []string {
 	return blockers
 }
 
-func (l logs) transactions(topics []image.Heading) (all []Transaction) {
+func (l logs) transactions(topics []image.TopicInfo) (all []Transaction) {
 	for _, tp := range partitionsOf(topics...) {
 		if r := l[tp]; r != nil {
 			for _, open := range r.Open {
@@ -78,7 +78,7 @@ func (l logs) transactions(topics []image.Heading) (all []Transaction) {
 	return all
 }
 
-func (l logs) undecided(topics []image.Heading, now time.Time) (blockers []string) {
+func (l logs) undecided(topics []image.TopicInfo, now time.Time) (blockers []string) {
 	for _, open := range l.transactions(topics) {
 		blockers = append(blockers, fmt.Sprintf("producer %d has an open transaction in %s from offset %d, last written "+
 			"%s ago", open.ProducerID, open.TopicPartition, open.FirstOffset,
@@ -88,7 +88,7 @@ func (l logs) undecided(topics []image.Heading, now time.Time) (blockers []strin
 }
 
 // replaced reports whether the source has another topic under the name than the one that was copied.
-func replaced(topic image.Heading, from *source.Topic) bool {
+func replaced(topic image.TopicInfo, from *source.Topic) bool {
 	if id := topic.Link.SourceID; !id.IsZero() && !from.ID.IsZero() {
 		return id != from.ID
 	}
@@ -96,12 +96,12 @@ func replaced(topic image.Heading, from *source.Topic) bool {
 }
 
 // gone reports whether the source, asked for a topic by name, has said that it was deleted or recreated.
-func gone(topic image.Heading, from *source.Topic) bool {
+func gone(topic image.TopicInfo, from *source.Topic) bool {
 	return from != nil && (errors.Is(from.Err, kafka.UnknownTopicOrPartition) || replaced(topic, from))
 }
 
 // differing names the partitions whose committed records are not exactly the source's.
-func (l logs) differing(topics []image.Heading, view sourceView) (blockers []string) {
+func (l logs) differing(topics []image.TopicInfo, view sourceView) (blockers []string) {
 	for _, topic := range topics {
 		switch from := view.metadata.Topic(topic.Name); {
 		case from == nil || gone(topic, from):
@@ -145,7 +145,7 @@ func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoc
 }
 
 // growing names the partitions whose end at the source may differ between two reads.
-func growing(topics []image.Heading, before, after offsets) (blockers []string) {
+func growing(topics []image.TopicInfo, before, after offsets) (blockers []string) {
 	for _, tp := range partitionsOf(topics...) {
 		switch a, b := before[tp], after[tp]; {
 		case b.Err != nil: // differing names it
@@ -160,7 +160,7 @@ func growing(topics []image.Heading, before, after offsets) (blockers []string) 
 
 // undeleted names the partitions whose log start offset has yet to follow the source's. That of a paused topic will
 // not, so it gets a warning instead.
-func (l logs) undeleted(topics []image.Heading, starts offsets) (blockers, warnings []string) {
+func (l logs) undeleted(topics []image.TopicInfo, starts offsets) (blockers, warnings []string) {
 	for _, topic := range topics {
 		if topic.Link.Keep || settings.IsHeld(topic.Configs) {
 			continue
@@ -182,7 +182,7 @@ func (l logs) undeleted(topics []image.Heading, starts offsets) (blockers, warni
 }
 
 // producers returns the transactional producers that have written to some topics.
-func (l logs) producers(topics []image.Heading) map[int64]bool {
+func (l logs) producers(topics []image.TopicInfo) map[int64]bool {
 	ids := map[int64]bool{}
 	for _, tp := range partitionsOf(topics...) {
 		if r := l[tp]; r != nil {
@@ -196,7 +196,7 @@ func (l logs) producers(topics []image.Heading) map[int64]bool {
 
 // torn names the partitions that may lack their part of a transaction of some producers. behind has the source's
 // producers of the partitions that are behind.
-func (l logs) torn(topics []image.Heading, ids map[int64]bool,
+func (l logs) torn(topics []image.TopicInfo, ids map[int64]bool,
 	behind map[kafka.TopicPartition]source.Result[[]source.Producer],
 ) (blockers []string) {
 	for _, tp := range partitionsOf(topics...) {
@@ -237,7 +237,7 @@ func reconcile(open []Transaction, decisions []source.Decision) (explanations []
 const epochMargin = 1000
 
 // cuts returns where the copy of each partition ends. view may be empty.
-func (l logs) cuts(topic image.Heading, view sourceView) []image.LinkCut {
+func (l logs) cuts(topic image.TopicInfo, view sourceView) []image.LinkCut {
 	cuts := make([]image.LinkCut, topic.PartitionCount)
 	var from *source.Topic
 	if view.metadata != nil {

@@ -55,7 +55,7 @@ func TestAnUndecidedTransactionDoesNotAbortOneOfAnEarlierProducerEpoch(t *testin
 }
 
 func TestOneReadOfTheSourcesEndDoesNotShowThatItStandsStill(t *testing.T) {
-	tp, topics := kafka.TopicPartition{Topic: "a"}, []image.Heading{{Name: "a", PartitionCount: 1}}
+	tp, topics := kafka.TopicPartition{Topic: "a"}, []image.TopicInfo{{Name: "a", PartitionCount: 1}}
 	if got := growing(topics, offsets{tp: {Err: kafka.LeaderNotAvailable}}, offsets{tp: {}}); len(got) != 1 {
 		t.Errorf("got %q", got)
 	}

@@ -19,7 +19,7 @@ func (r *Report) stalled() bool {
 
 // readStalledEnds reads the source's end offsets of the stalled partitions, so that their lag keeps growing.
 func (p *pass) readStalledEnds(ctx context.Context, found logs) {
-	topics := slices.DeleteFunc(inState(p.topics, image.LinkCopying), func(topic image.Heading) bool {
+	topics := slices.DeleteFunc(inState(p.topics, image.LinkCopying), func(topic image.TopicInfo) bool {
 		from := p.metadata.Topic(topic.Name)
 		if from != nil && !replaced(topic, from) &&
 			slices.ContainsFunc(partitionsOf(topic), func(tp kafka.TopicPartition) bool { return found[tp].stalled() }) {

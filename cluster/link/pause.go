@@ -9,7 +9,7 @@ import (
 )
 
 // update proposes a command that is planned from the current link and its named topics.
-func (t *task) update(ctx context.Context, names []string, plan func(image.Link, []image.Heading) command.ChangeLink,
+func (t *task) update(ctx context.Context, names []string, plan func(image.Link, []image.TopicInfo) command.ChangeLink,
 ) error {
 	leave, err := t.enter(ctx)
 	if err != nil {
@@ -33,7 +33,7 @@ func (t *task) pause(ctx context.Context, change Change) (paused []string, err e
 	defer cancel()
 	copying := inState(t.Metadata.Image().LinkTopics(t.name), image.LinkCopying)
 	t.describeTopics(copying, t.collect(collecting, copying, ReportRequest{})) // leaders forget the source's ends
-	err = t.update(ctx, change.Topics, func(link image.Link, topics []image.Heading) (cmd command.ChangeLink) {
+	err = t.update(ctx, change.Topics, func(link image.Link, topics []image.TopicInfo) (cmd command.ChangeLink) {
 		if len(change.Topics) == 0 && link.Active() {
 			link.Paused, cmd.Link = true, &link
 		}
@@ -57,7 +57,7 @@ func (t *task) delete(ctx context.Context) (left []string, err error) {
 			return nil, fmt.Errorf("the link was not deleted, because the ids of lost schemas are not reserved yet: %w", err)
 		}
 	}
-	err = t.update(ctx, nil, func(link image.Link, topics []image.Heading) command.ChangeLink {
+	err = t.update(ctx, nil, func(link image.Link, topics []image.TopicInfo) command.ChangeLink {
 		cmd := command.ChangeLink{Link: &link, Delete: true}
 		for _, topic := range inState(topics, image.LinkOpen) {
 			cmd.Topics = append(cmd.Topics, command.LinkChange{ID: topic.ID, Revision: topic.Link.Revision})

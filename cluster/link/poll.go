@@ -33,7 +33,7 @@ type pass struct {
 	pollOptions
 	img      *image.Image // older than metadata
 	link     *image.Link
-	topics   []image.Heading
+	topics   []image.TopicInfo
 	metadata *source.Metadata
 	skipped  []Skipped
 }
@@ -106,7 +106,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 const notCopiedInTime = "it was not copied before the link was promoted"
 
 // skipInactive lists the topics that a paused or promoted link does not take.
-func (p *pass) skipInactive(fresh []*source.Topic, existing []image.Heading) {
+func (p *pass) skipInactive(fresh []*source.Topic, existing []image.TopicInfo) {
 	paused := errors.New("the link is paused")
 	for _, from := range fresh {
 		p.skip(from.Name, paused)
@@ -149,7 +149,7 @@ func (p *pass) record(err error, needed bool) {
 		p.known.skipped = p.skipped
 	}
 	maps.DeleteFunc(p.known.topics, func(id kafka.TopicID, _ *topicKnowledge) bool {
-		_, exists := img.HeadingByID(id)
+		_, exists := img.TopicInfoByID(id)
 		return !exists
 	})
 }
@@ -166,7 +166,7 @@ func (t *task) snapshot() knowledge {
 // stopGone stops the topics that the source has deleted or recreated, and continues those whose id is back.
 func (p *pass) stopGone(ctx context.Context, found logs) error {
 	var cmd command.ChangeLink
-	var suspects, stopped []image.Heading
+	var suspects, stopped []image.TopicInfo
 	for _, topic := range inState(p.topics, image.LinkCopying, image.LinkPaused, image.LinkStopped) {
 		from, hasID := p.metadata.Topic(topic.Name), !topic.Link.SourceID.IsZero()
 		switch {
@@ -185,7 +185,7 @@ func (p *pass) stopGone(ctx context.Context, found logs) error {
 		if err != nil {
 			return err
 		}
-		stopped = append(stopped, slices.DeleteFunc(suspects, func(topic image.Heading) bool {
+		stopped = append(stopped, slices.DeleteFunc(suspects, func(topic image.TopicInfo) bool {
 			return !gone(topic, named.Topic(topic.Name))
 		})...)
 	}
@@ -198,7 +198,7 @@ func (p *pass) stopGone(ctx context.Context, found logs) error {
 	return p.propose(ctx, cmd)
 }
 
-func (p *pass) afterStop(topic image.Heading) image.LinkState {
+func (p *pass) afterStop(topic image.TopicInfo) image.LinkState {
 	if p.link.Paused || topic.Link.Before != image.LinkCopying {
 		return image.LinkPaused
 	}
@@ -206,7 +206,7 @@ func (p *pass) afterStop(topic image.Heading) image.LinkState {
 }
 
 // stopped reports whether a partition of a topic has stopped for a reason, or for any if that is empty.
-func (l logs) stopped(topic image.Heading, reason string) bool {
+func (l logs) stopped(topic image.TopicInfo, reason string) bool {
 	return slices.ContainsFunc(partitionsOf(topic), func(tp kafka.TopicPartition) bool {
 		return l[tp] != nil && l[tp].Stop != "" && (reason == "" || l[tp].Stop == reason)
 	})
@@ -214,7 +214,7 @@ func (l logs) stopped(topic image.Heading, reason string) bool {
 
 // missedTombstones returns the topics to copy again without being asked. A copy that is too slow to ever catch up is
 // repeated only once.
-func (p *pass) missedTombstones(found logs) (again []image.Heading) {
+func (p *pass) missedTombstones(found logs) (again []image.TopicInfo) {
 	for _, topic := range inState(p.topics, image.LinkCopying) {
 		from := p.metadata.Topic(topic.Name)
 		if found.stopped(topic, image.StopTombstones) && !found.stopped(topic, image.StopGone) && from != nil &&
@@ -227,7 +227,7 @@ func (p *pass) missedTombstones(found logs) (again []image.Heading) {
 }
 
 // withoutUsed drops the topics that groups have read here. A new copy would move them back to the source's offsets.
-func (p *pass) withoutUsed(ctx context.Context, topics []image.Heading) []image.Heading {
+func (p *pass) withoutUsed(ctx context.Context, topics []image.TopicInfo) []image.TopicInfo {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -235,15 +235,15 @@ func (p *pass) withoutUsed(ctx context.Context, topics []image.Heading) []image.
 	if err != nil {
 		return nil // the next poll asks again
 	}
-	return slices.DeleteFunc(topics, func(topic image.Heading) bool { return slices.Contains(used, topic.Name) })
+	return slices.DeleteFunc(topics, func(topic image.TopicInfo) bool { return slices.Contains(used, topic.Name) })
 }
 
 // sortNew returns the selected topics that the link does not copy yet: those to create, and those that exist here.
-func (p *pass) sortNew() (fresh []*source.Topic, existing []image.Heading) {
+func (p *pass) sortNew() (fresh []*source.Topic, existing []image.TopicInfo) {
 	selection, _ := Select(p.link) // checked when the link was created
 	for i := range p.metadata.Topics {
 		from := &p.metadata.Topics[i]
-		topic, exists := p.img.Heading(from.Name)
+		topic, exists := p.img.TopicInfo(from.Name)
 		ours := topic.Link != nil && topic.Link.Name == p.name && topic.Link.Reason != image.StopLinkDeleted
 		if ours || !selection.Topic(from.Name) {
 			continue

@@ -60,7 +60,7 @@ func (s *Service) Preview(ctx context.Context, link image.Link, client *source.C
 }
 
 // previewExisting returns the topics that the link would adopt, and those that it has and can continue.
-func (p *pass) previewExisting(ctx context.Context, existing []image.Heading) (continued []image.Heading) {
+func (p *pass) previewExisting(ctx context.Context, existing []image.TopicInfo) (continued []image.TopicInfo) {
 	for _, topic := range existing {
 		if _, err := p.examine(ctx, topic, p.metadata.Topic(topic.Name)); err != nil {
 			p.skip(topic.Name, err)
@@ -82,7 +82,7 @@ func (p *pass) previewExisting(ctx context.Context, existing []image.Heading) (c
 	return continued
 }
 
-func (p *pass) previewContinued(topic image.Heading, read sourceConfigs) PreviewTopic {
+func (p *pass) previewContinued(topic image.TopicInfo, read sourceConfigs) PreviewTopic {
 	first, _ := p.img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID})
 	preview := PreviewTopic{
 		From: p.metadata.Topic(topic.Name), Source: read, Configs: topic.Configs, Replicas: len(first.Target()),

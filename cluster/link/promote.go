@@ -28,8 +28,8 @@ const (
 type promotion struct {
 	*task
 	change Change
-	link   *image.Link     // nil if it was deleted
-	topics []image.Heading // that are not promoted yet
+	link   *image.Link       // nil if it was deleted
+	topics []image.TopicInfo // that are not promoted yet
 	result Promotion
 }
 
@@ -80,7 +80,7 @@ func (p *promotion) carryOut(ctx context.Context) (result Promotion, blockers []
 func (p *promotion) whole() bool { return len(p.change.Topics) == 0 }
 
 // selectTopics returns all topics of the request, and notes those that are left to do.
-func (p *promotion) selectTopics() ([]image.Heading, error) {
+func (p *promotion) selectTopics() ([]image.TopicInfo, error) {
 	img := p.Metadata.Image()
 	all, err := p.named(img, p.change.Topics)
 	p.link, _ = img.Link(p.name)
@@ -157,17 +157,17 @@ func (p *promotion) outdated(ctx context.Context) (blockers []string) {
 }
 
 // others returns the topics that the link goes on copying.
-func (p *promotion) others() []image.Heading {
+func (p *promotion) others() []image.TopicInfo {
 	own := slices.Sorted(slices.Values(namesOf(p.topics)))
 	return slices.DeleteFunc(inState(p.Metadata.Image().LinkTopics(p.name), image.LinkCopying, image.LinkPaused),
-		func(topic image.Heading) bool {
+		func(topic image.TopicInfo) bool {
 			_, found := slices.BinarySearch(own, topic.Name)
 			return found
 		})
 }
 
 // torn names the partitions of other topics that may lack a part of a transaction of the promoted ones.
-func (p *promotion) torn(ctx context.Context, found logs, others []image.Heading, ends offsets) []string {
+func (p *promotion) torn(ctx context.Context, found logs, others []image.TopicInfo, ends offsets) []string {
 	ids := found.producers(p.topics)
 	if len(ids) == 0 || len(others) == 0 {
 		return nil

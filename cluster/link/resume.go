@@ -17,8 +17,8 @@ type resumption struct {
 	pass
 	change Change
 	cmd    command.ChangeLink
-	open   []image.Heading // promoted topics that become copies again
-	again  []image.Heading // to be replaced with new copies
+	open   []image.TopicInfo // promoted topics that become copies again
+	again  []image.TopicInfo // to be replaced with new copies
 	names  []string
 }
 
@@ -66,8 +66,8 @@ func (r *resumption) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *resumption) replaces(topic image.Heading) bool {
-	return slices.ContainsFunc(r.again, func(other image.Heading) bool { return other.ID == topic.ID })
+func (r *resumption) replaces(topic image.TopicInfo) bool {
+	return slices.ContainsFunc(r.again, func(other image.TopicInfo) bool { return other.ID == topic.ID })
 }
 
 // checkNewCopies checks that the replacements can be created.
@@ -104,8 +104,8 @@ func (r *resumption) selectTopics() (err error) {
 	r.cmd.Link = new(*r.link)
 	if len(r.change.Topics) == 0 {
 		r.cmd.Link.Paused, r.topics = false, r.img.LinkTopics(r.name)
-		if r.link.Paused || slices.ContainsFunc(r.topics, image.Heading.Linked) {
-			r.topics = slices.DeleteFunc(r.topics, func(topic image.Heading) bool { return !topic.Linked() })
+		if r.link.Paused || slices.ContainsFunc(r.topics, image.TopicInfo.Linked) {
+			r.topics = slices.DeleteFunc(r.topics, func(topic image.TopicInfo) bool { return !topic.Linked() })
 		}
 		return nil
 	}
@@ -127,7 +127,7 @@ func (r *resumption) selectTopics() (err error) {
 	return err
 }
 
-func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) (err error) {
+func (r *resumption) plan(ctx context.Context, topic image.TopicInfo, found logs) (err error) {
 	named, stored := len(r.change.Topics) > 0, topic.Link.Is(image.LinkStopped)
 	stopped := stored || found.stopped(topic, "")
 	switch {
@@ -157,7 +157,7 @@ func (r *resumption) plan(ctx context.Context, topic image.Heading, found logs) 
 }
 
 // checkReplacement checks that a topic may be deleted for a new copy.
-func (r *resumption) checkReplacement(topic image.Heading) error {
+func (r *resumption) checkReplacement(topic image.TopicInfo) error {
 	if err := topic.CheckCopyAgain(); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (r *resumption) checkReplacement(topic image.Heading) error {
 }
 
 // checkSource checks that the source has a topic of that name which the link may copy.
-func (r *resumption) checkSource(ctx context.Context, topic image.Heading) (err error) {
+func (r *resumption) checkSource(ctx context.Context, topic image.TopicInfo) (err error) {
 	if r.metadata == nil {
 		ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 		defer cancel()
@@ -186,7 +186,7 @@ func (r *resumption) checkSource(ctx context.Context, topic image.Heading) (err 
 }
 
 // checkContinues checks that the source's topic is the one that was copied.
-func (r *resumption) checkContinues(ctx context.Context, topic image.Heading) error {
+func (r *resumption) checkContinues(ctx context.Context, topic image.TopicInfo) error {
 	const advice = "--copy-anew replaces the copy"
 	if err := r.checkSource(ctx, topic); err != nil {
 		return err
@@ -244,7 +244,7 @@ func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 }
 
 // writtenHere returns the offsets that a topic has gained since its promotion.
-func (l logs) writtenHere(topic image.Heading) (written []Range) {
+func (l logs) writtenHere(topic image.TopicInfo) (written []Range) {
 	for i, tp := range partitionsOf(topic) {
 		own := Range{TopicPartition: tp, End: l[tp].End}
 		if i < len(topic.Link.Cuts) {
@@ -258,7 +258,7 @@ func (l logs) writtenHere(topic image.Heading) (written []Range) {
 }
 
 // checkDiscard checks that what was written here may be cut off, and that this restores the source's log.
-func (r *resumption) checkDiscard(topics []image.Heading, found logs) error {
+func (r *resumption) checkDiscard(topics []image.TopicInfo, found logs) error {
 	img := r.Metadata.Image()
 	var lost []string
 	for _, topic := range topics {

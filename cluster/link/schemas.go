@@ -17,20 +17,20 @@ import (
 // The functions of this file keep a schema id from having two meanings after a promotion.
 
 // hasOwnSchemas reports whether this cluster's schema registry has written to a topic, even if it was released since.
-func hasOwnSchemas(topic image.Heading) bool {
+func hasOwnSchemas(topic image.TopicInfo) bool {
 	_, set := topic.Configs[settings.RegistryManaged]
 	return set && topic.Name == settings.RegistryTopic
 }
 
 // discardsSchemas reports whether a topic is replaced although --copy-anew was not given. The registry's topic is
 // compacted, so it cannot be cut back. It is stopped if an earlier attempt was interrupted.
-func (r *resumption) discardsSchemas(topic image.Heading) bool {
+func (r *resumption) discardsSchemas(topic image.TopicInfo) bool {
 	return hasOwnSchemas(topic) && (!topic.Linked() || r.change.Discard && topic.Link.Is(image.LinkStopped))
 }
 
 // checkSchemasReplacement allows a new copy in an archive too, where the registry's topic is compacted as at the
 // source. That requires the source to have the same topic still, with all that was copied.
-func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.Heading, found logs) error {
+func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.TopicInfo, found logs) error {
 	if err := r.checkSource(ctx, topic); err != nil {
 		return err
 	}
@@ -48,10 +48,10 @@ func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.He
 }
 
 // checkSchemasAtSource checks that the source has not lost schemas that archived records may need.
-func (r *resumption) checkSchemasAtSource(ctx context.Context, topic image.Heading, found logs) error {
+func (r *resumption) checkSchemasAtSource(ctx context.Context, topic image.TopicInfo, found logs) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	tp, topics := kafka.TopicPartition{Topic: topic.Name}, []image.Heading{topic}
+	tp, topics := kafka.TopicPartition{Topic: topic.Name}, []image.TopicInfo{topic}
 	if found[tp] == nil || len(topic.Link.Cuts) == 0 {
 		return conflictError(noReport(tp))
 	}
@@ -74,14 +74,14 @@ func (r *resumption) checkSchemasUnused(ctx context.Context) error {
 	if !slices.ContainsFunc(r.open, hasOwnSchemas) {
 		return nil
 	}
-	staying := slices.DeleteFunc(inState(r.img.LinkTopics(r.name), image.LinkOpen), func(topic image.Heading) bool {
+	staying := slices.DeleteFunc(inState(r.img.LinkTopics(r.name), image.LinkOpen), func(topic image.TopicInfo) bool {
 		return slices.Contains(r.names, topic.Name)
 	})
 	found := r.collect(ctx, staying, ReportRequest{})
 	if blockers := found.unreported(staying); len(blockers) > 0 {
 		return conflict("nothing was resumed: %s", listed(blockers))
 	}
-	written := slices.DeleteFunc(staying, func(topic image.Heading) bool { return len(found.writtenHere(topic)) == 0 })
+	written := slices.DeleteFunc(staying, func(topic image.TopicInfo) bool { return len(found.writtenHere(topic)) == 0 })
 	if len(written) > 0 {
 		return conflict("nothing was resumed, because records that were written here may use the schemas that %s would "+
 			"lose. Resume these topics with it: %s", settings.RegistryTopic, listed(namesOf(written)))
@@ -91,7 +91,7 @@ func (r *resumption) checkSchemasUnused(ctx context.Context) error {
 
 // releaseSchemas allows the deletion of the registry's topic. It is linked again by now, so nobody can write to it.
 func (r *resumption) releaseSchemas(ctx context.Context) error {
-	topic, _ := r.Metadata.Image().Heading(settings.RegistryTopic)
+	topic, _ := r.Metadata.Image().TopicInfo(settings.RegistryTopic)
 	if !r.replaces(topic) || !settings.IsRegistryManaged(topic.Configs) {
 		return nil
 	}
@@ -113,9 +113,9 @@ func takeRegistryState(overrides map[string]string) (kept map[string]string) {
 }
 
 // schemaWarnings reports two registries that assign ids independently while records are still copied.
-func (t *task) schemaWarnings(topics []image.Heading) []Warning {
+func (t *task) schemaWarnings(topics []image.TopicInfo) []Warning {
 	at := slices.IndexFunc(topics, hasOwnSchemas)
-	if at < 0 || !slices.ContainsFunc(topics, image.Heading.Linked) ||
+	if at < 0 || !slices.ContainsFunc(topics, image.TopicInfo.Linked) ||
 		writtenAtSource(topics[at].Link, t.note(topics[at].ID, nil).sourceEnds) == 0 {
 		return nil
 	}

@@ -33,14 +33,14 @@ func (t *task) enter(ctx context.Context) (leave func(), err error) {
 
 // seal applies changes to LinkSealed. It returns the sealed topics and their final logs, or else why it has none.
 func (t *task) seal(ctx context.Context, changes []command.LinkChange) (
-	topics []image.Heading, final logs, blockers []string, err error,
+	topics []image.TopicInfo, final logs, blockers []string, err error,
 ) {
 	if err := t.propose(ctx, command.ChangeLink{Topics: changes}); err != nil {
 		return nil, nil, nil, err
 	}
 	img := t.Metadata.Image()
 	for _, change := range changes {
-		topic, _ := img.HeadingByID(change.ID)
+		topic, _ := img.TopicInfoByID(change.ID)
 		if !topic.Link.Is(image.LinkSealed) {
 			return nil, nil, nil, fmt.Errorf("the controller has changed: %w", kafka.InvalidUpdateVersion)
 		}
@@ -51,7 +51,7 @@ func (t *task) seal(ctx context.Context, changes []command.LinkChange) (
 }
 
 // await collects reports until nothing blocks, or the time is over.
-func (t *task) await(ctx context.Context, topics []image.Heading, blocking func(logs) []string) (logs, []string) {
+func (t *task) await(ctx context.Context, topics []image.TopicInfo, blocking func(logs) []string) (logs, []string) {
 	backoff, start := retry.Backoff{Min: 5 * time.Millisecond, Max: 250 * time.Millisecond}, time.Now()
 	for {
 		found := t.collect(ctx, topics, ReportRequest{Flush: true, Examine: true})
@@ -87,6 +87,6 @@ func (t *task) repair(ctx context.Context) (blockers []string, err error) {
 	return nil, t.propose(ctx, cmd)
 }
 
-func (t *task) unended(topics []image.Heading) func(logs) []string {
+func (t *task) unended(topics []image.TopicInfo) func(logs) []string {
 	return func(l logs) []string { return append(l.unsettled(topics), l.undecided(topics, t.Now())...) }
 }

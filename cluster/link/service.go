@@ -126,7 +126,7 @@ func (s *Service) wantedTasks() (wanted []*task) {
 		for _, link := range img.Links() {
 			names[link.Name] = true
 		}
-		for topic := range img.Headings() {
+		for topic := range img.TopicInfos() {
 			if topic.Linked() {
 				names[topic.Link.Name] = true
 			}

@@ -95,7 +95,7 @@ func (t *task) propose(ctx context.Context, cmd command.ChangeLink) error {
 }
 
 // changeTo returns the change that puts a topic of a link into a state.
-func changeTo(topic image.Heading, state image.LinkState, reason string) command.LinkChange {
+func changeTo(topic image.TopicInfo, state image.LinkState, reason string) command.LinkChange {
 	next := *topic.Link
 	next.State, next.Before, next.Reason = state, image.LinkNone, reason
 	if state == image.LinkSealed {
@@ -105,12 +105,12 @@ func changeTo(topic image.Heading, state image.LinkState, reason string) command
 }
 
 // named returns the link's topics of some names, or all.
-func (t *task) named(img *image.Image, names []string) (topics []image.Heading, err error) {
+func (t *task) named(img *image.Image, names []string) (topics []image.TopicInfo, err error) {
 	if len(names) == 0 {
 		return img.LinkTopics(t.name), nil
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		topic, _ := img.Heading(name)
+		topic, _ := img.TopicInfo(name)
 		if topic.Link == nil || topic.Link.Name != t.name {
 			return nil, fmt.Errorf("link %q has no topic %q: see `firn link status %[1]s`: %[3]w", t.name, name,
 				kafka.ResourceNotFound)
@@ -120,14 +120,14 @@ func (t *task) named(img *image.Image, names []string) (topics []image.Heading, 
 	return topics, nil
 }
 
-func inState(topics []image.Heading, states ...image.LinkState) []image.Heading {
-	return slices.DeleteFunc(slices.Clone(topics), func(topic image.Heading) bool {
+func inState(topics []image.TopicInfo, states ...image.LinkState) []image.TopicInfo {
+	return slices.DeleteFunc(slices.Clone(topics), func(topic image.TopicInfo) bool {
 		return !slices.ContainsFunc(states, topic.Link.Is)
 	})
 }
 
 // namesOf never returns nil, which in a Metadata request would mean all topics.
-func namesOf(topics []image.Heading) []string {
+func namesOf(topics []image.TopicInfo) []string {
 	names := make([]string, len(topics))
 	for i := range topics {
 		names[i] = topics[i].Name
@@ -135,7 +135,7 @@ func namesOf(topics []image.Heading) []string {
 	return names
 }
 
-func partitionsOf(topics ...image.Heading) (partitions []kafka.TopicPartition) {
+func partitionsOf(topics ...image.TopicInfo) (partitions []kafka.TopicPartition) {
 	for _, topic := range topics {
 		for i := range topic.PartitionCount {
 			partitions = append(partitions, kafka.TopicPartition{Topic: topic.Name, Partition: i})

@@ -16,14 +16,14 @@ const (
 	logGrowthEvery = 10 * time.Minute
 )
 
-func (t *task) readEnds(ctx context.Context, link *image.Link, topics []image.Heading) offsets {
+func (t *task) readEnds(ctx context.Context, link *image.Link, topics []image.TopicInfo) offsets {
 	return t.source(link).Offsets(ctx, partitionsOf(topics...), source.End)
 }
 
 // watched returns the topics whose ends at the source matter, although no leader fetches them.
-func (p *pass) watched() []image.Heading {
-	return slices.DeleteFunc(inState(p.topics, image.LinkPaused, image.LinkOpen), func(topic image.Heading) bool {
-		if hasOwnSchemas(topic) && slices.ContainsFunc(p.topics, image.Heading.Linked) {
+func (p *pass) watched() []image.TopicInfo {
+	return slices.DeleteFunc(inState(p.topics, image.LinkPaused, image.LinkOpen), func(topic image.TopicInfo) bool {
+		if hasOwnSchemas(topic) && slices.ContainsFunc(p.topics, image.TopicInfo.Linked) {
 			return false // see schemaWarnings
 		}
 		return topic.Link.Is(image.LinkOpen) && p.Now().Sub(time.UnixMilli(topic.Link.PromotedAt)) > watchFor
@@ -31,7 +31,7 @@ func (p *pass) watched() []image.Heading {
 }
 
 func (p *pass) watch(ctx context.Context) {
-	var topics []image.Heading
+	var topics []image.TopicInfo
 	recreated := map[string]bool{}
 	for _, topic := range p.watched() {
 		from := p.metadata.Topic(topic.Name)

@@ -64,7 +64,7 @@ func newConnection(to target) *connection {
 	}
 }
 
-// isSpent tells whether there should be another connection.
+// isSpent reports whether there should be another connection.
 func (c *connection) isSpent() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

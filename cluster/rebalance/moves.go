@@ -33,8 +33,8 @@ func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, 
 		return !found || p.Moving() || !slices.Equal(p.Replicas, move.From)
 	})
 	next, _ := throttle.Next(active, r.waiting, throttle.DefaultAtOnce)
-	wish := throttle.Wish{Owner: throttle.Controller, Rate: cfg.BytesPerSecond, Moves: slices.Concat(active, next)}
-	if err := r.conclude(ctx, img, wish); err != nil {
+	spec := throttle.Spec{Owner: throttle.Controller, Rate: cfg.BytesPerSecond, Moves: slices.Concat(active, next)}
+	if err := r.conclude(ctx, img, spec); err != nil {
 		return err
 	}
 	var asked []command.Move
@@ -48,8 +48,8 @@ func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, 
 	}
 	decision := controller.Placement{}.Move(r.options.Metadata.Image(), asked)
 	for i, move := range next {
-		if refusal := decision.Refusals[i]; refusal != nil {
-			r.options.Logger.Warn("firn.rebalance failed to reassign a partition", "partition", move.Partition, "err", refusal)
+		if rejection := decision.Refusals[i]; rejection != nil {
+			r.options.Logger.Warn("firn.rebalance failed to reassign a partition", "partition", move.Partition, "err", rejection)
 			r.waiting[i].From = nil
 		}
 	}
@@ -81,26 +81,26 @@ func (r *Rebalancer) count(asked []command.Move, behindChanges, outdated []int) 
 
 // conclude gives the noted partitions that have arrived their preferred leaders, and puts a wished throttle in the
 // place of the noted one.
-func (r *Rebalancer) conclude(ctx context.Context, img *image.Image, wish throttle.Wish) error {
+func (r *Rebalancer) conclude(ctx context.Context, img *image.Image, spec throttle.Spec) error {
 	now := throttle.Settings{Cluster: img.BrokerConfig(""), Topics: map[string]map[string]string{}}
 	var arrived []kafka.TopicIDPartition
 	for _, id := range throttle.Read(now.Cluster).Partitions() {
 		if p, found := img.Partition(id); found {
-			topic, _ := img.Heading(id.Topic)
+			topic, _ := img.TopicInfo(id.Topic)
 			if now.Topics[id.Topic] = topic.Configs; !p.Moving() {
 				arrived = append(arrived, kafka.TopicIDPartition{ID: topic.ID, Partition: id.Partition})
 			}
 		}
 	}
-	for _, move := range wish.Moves {
-		topic, _ := img.Heading(move.Partition.Topic)
+	for _, move := range spec.Moves {
+		topic, _ := img.TopicInfo(move.Partition.Topic)
 		now.Topics[topic.Name] = topic.Configs
 	}
 	var commands []command.Command
 	if changes := (controller.Placement{}).ElectPreferred(img, arrived); len(changes) > 0 {
 		commands = append(commands, command.ChangePartitions{Changes: changes})
 	}
-	for _, edit := range throttle.Edits(now, wish) {
+	for _, edit := range throttle.Edits(now, spec) {
 		commands = append(commands, alteration(edit))
 	}
 	for _, cmd := range commands {
@@ -135,5 +135,5 @@ func (r *Rebalancer) bury(ctx context.Context, img *image.Image, active int) err
 		return nil
 	}
 	r.options.Logger.Info("removed the throttle of an interrupted command whose reassignments have finished")
-	return r.conclude(ctx, img, throttle.Wish{})
+	return r.conclude(ctx, img, throttle.Spec{})
 }

@@ -75,7 +75,7 @@ func (w *watch) observe(img *image.Image, now time.Time) {
 	w.brokers, w.cordoned = seen, cordoned
 }
 
-// givenUp tells whether a broker that does not serve is not waited for: it is forgotten, is being drained, or has had
+// givenUp reports whether a broker that does not serve is not waited for: it is forgotten, is being drained, or has had
 // its time.
 func (w *watch) givenUp(id kafka.BrokerID, cfg Config, now time.Time) bool {
 	b, known := w.brokers[id]
@@ -113,8 +113,8 @@ func (w *watch) judge(img *image.Image, cfg Config, note throttle.Note, now time
 	return nil
 }
 
-// inTheWay tells whether a move under way should be cancelled: it needs a broker that is given up, and might never end;
-// or it only evens out the load, and would keep missing replicas waiting.
+// inTheWay reports whether a move under way should be cancelled: it needs a broker that is given up, and might never
+// end; or it only evens out the load, and would keep missing replicas waiting.
 func (w *watch) inTheWay(move balance.Move, cfg Config, now time.Time) bool {
 	gone := func(id kafka.BrokerID) bool { return w.givenUp(id, cfg, now) }
 	leaving := func(id kafka.BrokerID) bool { return gone(id) || slices.Contains(w.cordoned, id) }

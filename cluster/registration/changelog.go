@@ -71,7 +71,7 @@ func partitionChanges(before, after *image.Image, ids []kafka.TopicIDPartition,
 			continue
 		}
 		seen[id] = true
-		topic, _ := after.HeadingByID(id.ID)
+		topic, _ := after.TopicInfoByID(id.ID)
 		note := func(change partitionChange) {
 			changes[change] = append(changes[change], kafka.TopicPartition{Topic: topic.Name, Partition: id.Partition})
 		}

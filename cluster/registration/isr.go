@@ -14,13 +14,13 @@ import (
 )
 
 // ChangeISR asks for other in-sync replicas of partitions that a broker leads; epoch is that of its registration. There
-// is an error for each wish: nil if it came true, as this node's image says by then.
+// is an error for each ISR change: nil if it came true, as this node's image says by then.
 func (l Link) ChangeISR(
-	ctx context.Context, broker kafka.BrokerID, epoch int64, wishes []command.ISRWish,
+	ctx context.Context, broker kafka.BrokerID, epoch int64, isrChanges []command.ISRChange,
 ) ([]error, error) {
 	question := binary.AppendVarint([]byte{questionVersion}, int64(broker))
 	question = binary.AppendVarint(question, epoch)
-	answer, err := l.quorum.Ask(ctx, rpc.AlterISR, command.AppendISRWishes(question, wishes))
+	answer, err := l.quorum.Ask(ctx, rpc.AlterISR, command.AppendISRChanges(question, isrChanges))
 	if err != nil {
 		return nil, err
 	}
@@ -32,25 +32,25 @@ func (l Link) ChangeISR(
 	if err := c.Finish(); err != nil {
 		return nil, fmt.Errorf("parse the controller's ISR change response: %w", err)
 	}
-	if len(results) != len(wishes) {
-		return nil, fmt.Errorf("the controller responded to %d of %d ISR changes", len(results), len(wishes))
+	if len(results) != len(isrChanges) {
+		return nil, fmt.Errorf("the controller responded to %d of %d ISR changes", len(results), len(isrChanges))
 	}
 	return results, nil
 }
 
 func (r *Registrar) answerISR(ctx context.Context, _ kafka.BrokerID, question []byte) ([]byte, error) {
 	type request struct {
-		broker kafka.BrokerID
-		epoch  int64
-		wishes []command.ISRWish
+		broker     kafka.BrokerID
+		epoch      int64
+		isrChanges []command.ISRChange
 	}
 	asked, err := parseQuestion(question, func(c *command.Cursor) request {
-		return request{broker: c.Broker(), epoch: c.Int64(), wishes: c.ISRWishes()}
+		return request{broker: c.Broker(), epoch: c.Int64(), isrChanges: c.ISRChanges()}
 	})
 	if err != nil {
 		return nil, err
 	}
-	results, err := r.ChangeISR(ctx, asked.broker, asked.epoch, asked.wishes)
+	results, err := r.ChangeISR(ctx, asked.broker, asked.epoch, asked.isrChanges)
 	if err != nil {
 		return nil, err
 	}
@@ -63,12 +63,12 @@ func (r *Registrar) answerISR(ctx context.Context, _ kafka.BrokerID, question []
 
 // ChangeISR decides about other in-sync replicas. What is granted takes effect with one command.
 func (r *Registrar) ChangeISR(
-	ctx context.Context, broker kafka.BrokerID, epoch int64, wishes []command.ISRWish,
+	ctx context.Context, broker kafka.BrokerID, epoch int64, isrChanges []command.ISRChange,
 ) ([]error, error) {
 	var decision controller.ISRDecision
 	result, err := r.ask(ctx, broker, func(img *image.Image) (command.Command, error) {
 		var err error
-		decision, err = controller.ChangeISR(controller.WithLost(img, r.lost), broker, epoch, wishes)
+		decision, err = controller.ChangeISR(controller.WithLost(img, r.lost), broker, epoch, isrChanges)
 		r.noteOffline(broker, epoch, decision.Offline)
 		if err != nil || len(decision.Changes) == 0 {
 			return nil, err

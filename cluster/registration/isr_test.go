@@ -37,7 +37,7 @@ func TestALeaderAsksForOtherInSyncReplicas(t *testing.T) {
 			return command.ISRMember{ID: n.id, Epoch: broker.Epoch}
 		}
 		change := func(since int32, isr ...command.ISRMember) error {
-			results, err := link.ChangeISR(t.Context(), leader.id, member(leader).Epoch, []command.ISRWish{{
+			results, err := link.ChangeISR(t.Context(), leader.id, member(leader).Epoch, []command.ISRChange{{
 				Partition: kafka.TopicIDPartition{ID: topic}, PartitionEpoch: known + since, ISR: isr,
 			}})
 			return errors.Join(append(results, err)...)

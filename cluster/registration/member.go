@@ -37,7 +37,7 @@ type MemberOptions struct {
 	// Told is the index of the last command that all parts of this node have carried out; nil: that of Image.
 	Told       func() uint64
 	Controller Controller
-	// MayBeLed tells whether somebody leads the quorum, or soon will.
+	// MayBeLed reports whether somebody leads the quorum, or soon will.
 	MayBeLed func(ctx context.Context) bool
 	// Registration describes the broker as it is; its log directories may fail.
 	Registration      func() (controller.Registration, error)
@@ -72,8 +72,8 @@ func NewMember(options MemberOptions) *Member {
 // Epoch is the broker's epoch: what it proposes counts only as long as the cluster knows it by that.
 func (m *Member) Epoch() int64 { return m.epoch.Load() }
 
-// RegisteredIn tells whether an image has the registration of this process. An earlier one says what the process before
-// had, of which this one may have lost something.
+// RegisteredIn reports whether an image has the registration of this process. An earlier one says what the process
+// before had, of which this one may have lost something.
 func (m *Member) RegisteredIn(img *image.Image) bool {
 	broker, known := img.Broker(m.options.NodeID)
 	return known && broker.Incarnation == m.options.Incarnation
@@ -121,7 +121,7 @@ func (m *Member) FollowController(_ *image.Image, delta image.Delta) {
 	}
 }
 
-// awaited tells whether the end of a move may wait until a broker is heard to follow a change.
+// awaited reports whether the end of a move may wait until a broker is heard to follow a change.
 func awaited(img *image.Image, delta *image.Delta, broker kafka.BrokerID) bool {
 	return slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
 		p, found := img.PartitionByID(tp)
@@ -157,7 +157,7 @@ func (m *Member) Join(ctx context.Context) error {
 	}
 }
 
-// passes tells whether it makes sense to try again.
+// passes reports whether it makes sense to try again.
 func passes(err error) bool {
 	return errors.Is(err, kafka.NotController) || errors.Is(err, kafka.RequestTimedOut) ||
 		errors.Is(err, kafka.DuplicateBrokerRegistration) || errors.Is(err, kafka.InvalidUpdateVersion) ||

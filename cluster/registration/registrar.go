@@ -42,11 +42,11 @@ type RegistrarOptions struct {
 	// BalanceInterval is the time between two looks at leaders that are not the preferred ones; 0: they stay.
 	BalanceInterval time.Duration
 	// Minimum tells how many replicas of a topic's partitions must be in sync, as its settings say; nil: one.
-	Minimum func(*image.Image, image.Heading) int32
+	Minimum func(*image.Image, image.TopicInfo) int32
 	// Recalled are topics whose records are known from elsewhere: their partitions are led again if all logs are lost.
 	Recalled []string
-	// Unclean tells whether partitions of a topic may be led although acknowledged records are lost by that; nil: none.
-	Unclean func(*image.Image, image.Heading) bool
+	// Unclean reports whether partitions of a topic may be led although acknowledged records are lost by that; nil: none.
+	Unclean func(*image.Image, image.TopicInfo) bool
 	// Probing turns early fail-over on, together with Probe; nil: every broker has its full session.
 	Probing    *Probing
 	Registerer prometheus.Registerer // nil: metrics go nowhere
@@ -289,7 +289,7 @@ func (r *Registrar) settle() []command.Command {
 	}
 	changes := controller.Follow(img, r.sessions, only...)
 	if len(changes) == 0 && (open.settings || len(named) > 0) { // brokers make no difference to minimums
-		changes = controller.Minimums(img, func(topic image.Heading) int32 {
+		changes = controller.Minimums(img, func(topic image.TopicInfo) int32 {
 			if r.options.Minimum == nil {
 				return 1
 			}
@@ -314,7 +314,7 @@ func (r *Registrar) settle() []command.Command {
 		}
 	}
 	if len(changes) == 0 && r.options.Unclean != nil {
-		allowed := func(topic image.Heading) bool { return r.options.Unclean(img, topic) }
+		allowed := func(topic image.TopicInfo) bool { return r.options.Unclean(img, topic) }
 		changes = offline.FollowUnclean(img, r.sessions, allowed, only...)
 		if len(changes) > 0 {
 			r.options.Logger.Warn("elected leaders for partitions whose records are lost, as unclean.leader.election.enable "+

@@ -41,7 +41,7 @@ func (m *Member) testify(ctx context.Context) error {
 	return m.options.Controller.Testify(ctx, m.options.NodeID, m.Epoch(), ends)
 }
 
-// calls tells whether a change makes a broker a witness.
+// calls reports whether a change makes a broker a witness.
 func calls(img *image.Image, delta *image.Delta, broker kafka.BrokerID) bool {
 	if delta.Reset {
 		return true

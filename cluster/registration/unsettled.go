@@ -33,7 +33,7 @@ func unsettledBy(img *image.Image, delta *image.Delta) unsettled {
 		if !resource.Topic {
 			return everything()
 		}
-		topic, _ := img.Heading(resource.Name)
+		topic, _ := img.TopicInfo(resource.Name)
 		for number := range topic.PartitionCount {
 			u.name(kafka.TopicIDPartition{ID: topic.ID, Partition: number})
 		}

@@ -122,7 +122,7 @@ func (s *Service) Cached() *registry.State {
 	if loaded == nil {
 		return nil
 	}
-	if _, exists := s.options.Metadata.Image().HeadingByID(loaded.topic); !exists {
+	if _, exists := s.options.Metadata.Image().TopicInfoByID(loaded.topic); !exists {
 		return nil
 	}
 	return loaded.state

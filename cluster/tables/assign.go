@@ -18,7 +18,7 @@ func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
 
 // assigned returns the tables that a broker exports.
 func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
 			table := Table{Topic: topic.Name, TopicID: topic.ID, Export: export, Source: topic.Source}
 			table.Erasure = dueErasure(img, topic, export.Table)
@@ -32,7 +32,7 @@ func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
 }
 
 // hasTable reports whether a topic exists and has a table.
-func hasTable(topic image.Heading, found bool) bool {
+func hasTable(topic image.TopicInfo, found bool) bool {
 	return found && settings.ExportOf(topic.Configs).Table != ""
 }
 
@@ -40,9 +40,9 @@ func hasTable(topic image.Heading, found bool) bool {
 func mayAssign(img *image.Image, delta image.Delta) bool {
 	return delta.Reset || delta.AttachmentsChanged ||
 		slices.ContainsFunc(delta.ConfigsChanged, func(r image.ConfigResource) bool {
-			return r.Topic && hasTable(img.Heading(r.Name))
+			return r.Topic && hasTable(img.TopicInfo(r.Name))
 		}) ||
 		slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
-			return tp.Partition == 0 && hasTable(img.HeadingByID(tp.ID))
+			return tp.Partition == 0 && hasTable(img.TopicInfoByID(tp.ID))
 		})
 }

@@ -51,7 +51,7 @@ type DecodedKeys struct {
 }
 
 // dueErasure returns the id of the oldest erasure that waits for a topic's table, or zero.
-func dueErasure(img *image.Image, topic image.Heading, table string) kafka.UUID {
+func dueErasure(img *image.Image, topic image.TopicInfo, table string) kafka.UUID {
 	for _, e := range img.Erasures {
 		if e.TopicID == topic.ID && e.AwaitsTable(table) && !settings.IsHeld(topic.Configs) {
 			return e.ID

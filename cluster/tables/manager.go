@@ -105,7 +105,7 @@ func (m *Manager) assign(img *image.Image) {
 	for _, t := range before {
 		switch id := t.table.TopicID; {
 		case left[id] == nil:
-		case hasTable(img.HeadingByID(id)):
+		case hasTable(img.TopicInfoByID(id)):
 			m.withdraw(t, nil)
 		default:
 			m.withdraw(t, errNoTable)

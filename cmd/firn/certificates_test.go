@@ -37,7 +37,7 @@ func startWithKeyStore(t *testing.T, keyStore []byte) (broker, http string) {
 	return broker, strings.Replace(running.HTTPAddr(), "127.0.0.1", "localhost", 1)
 }
 
-func TestF168ANodeMaySendACAWithANegativeSerialNumber(t *testing.T) {
+func TestANodeMaySendACAWithANegativeSerialNumber(t *testing.T) {
 	t.Chdir(t.TempDir())
 	ca := certtest.NewCA("ca")
 	own := ca.Issue("node", "localhost", "127.0.0.1")
@@ -49,7 +49,7 @@ func TestF168ANodeMaySendACAWithANegativeSerialNumber(t *testing.T) {
 	expect(t, 0, "topic list --command-config client -b "+broker, "TLSv1 is ignored")
 }
 
-func TestF169CommandsAcceptACommonName(t *testing.T) {
+func TestCommandsAcceptACommonName(t *testing.T) {
 	t.Chdir(t.TempDir())
 	ca := certtest.NewCA("ca")
 	writeFile("client", "security.protocol=SSL", "ssl.ca.location="+certtest.Write(".", "ca.pem", ca.PEM()))

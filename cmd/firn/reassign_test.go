@@ -135,7 +135,7 @@ func TestABrokerIsNotEmptyForATopicThatTheUserMayNotSee(t *testing.T) {
 }
 
 // The fake broker has no features, and fails the test at any request that reads or changes settings or replicas.
-func TestF172CommandsThatNeedFirnChangeNothingElsewhere(t *testing.T) {
+func TestCommandsThatNeedFirnChangeNothingElsewhere(t *testing.T) {
 	s := shell{broker: newFakeBroker(t, 0)}
 	for _, line := range []string{"reassign execute", "broker drain 0", "broker drain 0 --undo"} {
 		s.says(t, line, cli.ExitFailed, "requires a firn cluster", "nothing was changed", "kafka-reassign-partitions")

@@ -174,7 +174,7 @@ func (s secured) logins(t *testing.T) {
 
 func byName(address string) string { return strings.Replace(address, "127.0.0.1", "localhost", 1) }
 
-func (s secured) refusals(t *testing.T) {
+func (s secured) rejections(t *testing.T) {
 	const list, token = "topic list -b ", "sasl.mechanism=OAUTHBEARER sasl.oauthbearer.token.endpoint.url=file:"
 	for _, test := range []struct {
 		line, changed string

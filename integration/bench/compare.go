@@ -259,8 +259,8 @@ const compileTime = 5 * time.Minute
 // firstWarmUps is how many times a row's least warm-up a new Kafka gets.
 const firstWarmUps = 6
 
-// compiles tells whether Kafka needs more than so much warm-up in a row. Its compiler shares the processor with it and
-// gets on so slowly that runs agree long before it is fast, most of all in a cluster.
+// compiles reports whether Kafka needs more than so much warm-up in a row. Its compiler shares the processor with it
+// and gets on so slowly that runs agree long before it is fast, most of all in a cluster.
 func (r *running) compiles(warmed time.Duration, effort effort) bool {
 	if len(r.nodes) > 1 {
 		return warmed < 4*effort.leastWarmUp || time.Since(r.started).Seconds() < compileTime.Seconds()*effort.scale

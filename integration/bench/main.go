@@ -89,7 +89,7 @@ var brief = effort{
 	settling: settling, startRepeats: 2, historyBytes: 15e8, scale: 1, javaBlocks: 1,
 }
 
-// quick tells whether rows run, and large differences between two firns. Kafka stays cold.
+// quick reports whether rows run, and large differences between two firns. Kafka stays cold.
 var quick = effort{
 	name:   "quick",
 	blocks: 1, runSeconds: 0.7, mostPerRun: 5e8, openSeconds: 1.5,

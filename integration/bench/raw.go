@@ -45,7 +45,7 @@ type rawWork struct {
 	Bulk     string // a topic to read in bulk, instead of ranges of whatever there is
 }
 
-// wants tells whether object i belongs to the work, after so many bytes are done.
+// wants reports whether object i belongs to the work, after so many bytes are done.
 func (w rawWork) wants(i int, done int64) bool {
 	if w.PutBytes > 0 {
 		return int64(i)*w.PutBytes < w.Bytes

@@ -27,10 +27,10 @@ type compacted struct {
 	left       []record
 }
 
-// TestTrap29EachClientReadsACompactedLogToItsEnd has every client read logs that were compacted: with offsets that are
+// TestEachClientReadsACompactedLogToItsEnd has every client read logs that were compacted: with offsets that are
 // missing within batches and between them, batches without any records, which only keep what is known of their
 // producers, and tombstones. It reads from the begin and from offsets that are not there any more.
-func TestTrap29EachClientReadsACompactedLogToItsEnd(t *testing.T) {
+func TestEachClientReadsACompactedLogToItsEnd(t *testing.T) {
 	t.Parallel()
 	node := process.Serve(t, process.Options{})
 	topics := []compacted{{name: "compacted-without-idempotence", codec: plain}}

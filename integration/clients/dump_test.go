@@ -229,7 +229,7 @@ func expectEntries(t *testing.T, file string, section []string) int {
 	return len(section)
 }
 
-// isEmpty tells whether the tool has met an index without entries, as the offset index of one batch is.
+// isEmpty reports whether the tool has met an index without entries, as the offset index of one batch is.
 func isEmpty(file string, section []string) bool {
 	return slices.Equal(section, []string{file + " is empty."})
 }

@@ -228,7 +228,7 @@ func (s *sharing) expectStable(group string, members int) map[string][]int32 {
 	}
 }
 
-// shared tells whether every partition belongs to one member, and no member has more than its share.
+// shared reports whether every partition belongs to one member, and no member has more than its share.
 func shared(assigned map[string][]int32, partitions int) bool {
 	owned := map[int32]bool{}
 	for _, own := range assigned {

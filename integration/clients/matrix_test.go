@@ -57,7 +57,7 @@ const (
 // verb is what a client cannot do with a feature.
 func (s side) verb() string { return strings.TrimSuffix(string(s), "s") }
 
-// can tells whether a client can do all of something, as the table says.
+// can reports whether a client can do all of something, as the table says.
 func (c *client) can(does side, all ...feature) bool {
 	return !slices.ContainsFunc(c.lacks, func(l lack) bool {
 		return l.side == does && slices.ContainsFunc(all, func(f feature) bool { return slices.Contains(l.features, f) })

@@ -116,7 +116,7 @@ func (s *secured) limitReads(t *testing.T, user string, bytesPerSecond float64) 
 	}
 }
 
-// counted tells whether a metric is above zero whose line has all the parts.
+// counted reports whether a metric is above zero whose line has all the parts.
 func (s *secured) counted(parts []string) bool {
 	_, page := s.Get("/metrics")
 	for line := range strings.SplitSeq(page, "\n") {

@@ -52,9 +52,9 @@ func guests() []guest {
 // trial is a visit and how it must end.
 type trial struct {
 	visit
-	shows   feature
-	refusal string   // a pattern of the client's error; empty if there must be none
-	metric  []string // the parts of a line of the node's metrics that must have counted it
+	shows     feature
+	rejection string   // a pattern of the client's error; empty if there must be none
+	metric    []string // the parts of a line of the node's metrics that must have counted it
 }
 
 // TestS02S10S30EachClientOnASecuredNode has each client come over TLS with each kind of credentials, right and wrong.
@@ -89,8 +89,8 @@ func prepareTrials(t *testing.T, node *secured) (trials []trial) {
 	}
 	const failed = `(?i)authentication.?(failed|exception|error)|invalid_token`
 	for _, c := range []struct {
-		mechanism                   feature
-		user, right, wrong, refusal string
+		mechanism                     feature
+		user, right, wrong, rejection string
 	}{
 		{byPlain, "plain", password, password + "x", failed},
 		{byScram256, "short", password, password + "x", failed},
@@ -101,7 +101,7 @@ func prepareTrials(t *testing.T, node *secured) (trials []trial) {
 		trials = append(trials,
 			trial{visit: login("right-"+string(c.mechanism), c.mechanism, c.user, c.right), shows: c.mechanism},
 			trial{visit: login("wrong-"+string(c.mechanism), c.mechanism, c.user, c.wrong), shows: c.mechanism,
-				refusal: c.refusal})
+				rejection: c.rejection})
 	}
 	right := login("right-certificate", "", "certified", "")
 	right.Broker, right.Identity = node.mutual, node.certified
@@ -114,8 +114,8 @@ func prepareTrials(t *testing.T, node *secured) (trials []trial) {
 	slow.Write, slow.Read = 0, 32
 	trials = append(trials,
 		trial{visit: right, shows: byCertificate},
-		trial{visit: wrong, shows: byCertificate, refusal: ".", metric: []string{"firn_tls_handshake_failures_total"}},
-		trial{visit: login("denied", byPlain, "plain", password), shows: denied, refusal: `(?i)topic.?authorization|not authorized`},
+		trial{visit: wrong, shows: byCertificate, rejection: ".", metric: []string{"firn_tls_handshake_failures_total"}},
+		trial{visit: login("denied", byPlain, "plain", password), shows: denied, rejection: `(?i)topic.?authorization|not authorized`},
 		trial{visit: long, shows: loginAgain, metric: []string{"successful_reauthentication_total"}},
 		trial{visit: slow, shows: throttled, metric: []string{"firn_quota_entity_throttles_total", `"slow"`}})
 
@@ -147,14 +147,14 @@ func (c *trial) expect(t *testing.T, node *secured, got outcome) {
 	if c.Secret != "" && strings.Contains(node.Log(), c.Secret) {
 		t.Error("the node has logged the secret")
 	}
-	if c.refusal == "" {
+	if c.rejection == "" {
 		if got.Error != "" || !slices.Equal(got.Keys, keysUpTo(c.Read)) {
 			t.Errorf("read %q of %d records: %s", got.Keys, c.Read, got.Error)
 		}
 		return
 	}
-	if !regexp.MustCompile(c.refusal).MatchString(got.Error) {
-		t.Errorf("the error is %q, want %s", got.Error, c.refusal)
+	if !regexp.MustCompile(c.rejection).MatchString(got.Error) {
+		t.Errorf("the error is %q, want %s", got.Error, c.rejection)
 	}
 	ends, err := node.admin.ListEndOffsets(t.Context(), c.Topic)
 	if end, found := ends.Lookup(c.Topic, 0); err != nil || !found || end.Offset != 0 {

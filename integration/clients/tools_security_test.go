@@ -79,14 +79,14 @@ func securedCommands() []toolCommand {
 	app := func(tool, command, wants string) toolCommand {
 		return toolCommand{tool: tool, command: command, more: asApp, wants: wants, stdin: "first\n"}
 	}
-	refused := func(tool, command, wants string) toolCommand {
+	rejected := func(tool, command, wants string) toolCommand {
 		return toolCommand{tool: tool, command: command, more: asApp, wants: wants, lacks: "the right"}
 	}
 	return []toolCommand{
 		admin(topics, "--create --topic orders", `Created topic orders`),
 		admin(configs, "--alter "+user+" --add-config SCRAM-SHA-512=[iterations=4097,password=of-app]", `Completed`),
 		app(topics, "--list", `^\s*$`),
-		refused(acls, "--add --allow-principal User:app --operation All --topic orders", `ClusterAuthorizationException`),
+		rejected(acls, "--add --allow-principal User:app --operation All --topic orders", `ClusterAuthorizationException`),
 		admin(acls, "--add --allow-principal User:app --producer --topic ord --resource-pattern-type prefixed", `Adding ACLs`),
 		admin(acls, "--add --allow-principal User:app --consumer --topic orders --group g", `Adding ACLs`),
 		admin(acls, "--list --topic orders --resource-pattern-type match", `name=ord, patternType=PREFIXED`),
@@ -106,10 +106,10 @@ func securedCommands() []toolCommand {
 		admin(configs, "--describe --entity-type clients", `^.*default client-id are controller_mutation_rate=5.0\n$`),
 		admin(configs, "--alter "+ip+" --add-config connection_creation_rate=100", `Completed`),
 		admin(configs, "--describe --entity-type ips", `'127.0.0.1' are connection_creation_rate=100`),
-		refused(configs, "--alter "+user+" --delete-config producer_byte_rate", `ClusterAuthorizationException`),
+		rejected(configs, "--alter "+user+" --delete-config producer_byte_rate", `ClusterAuthorizationException`),
 		admin(configs, "--alter "+user+" --delete-config producer_byte_rate", `Completed`),
 		admin(configs, "--alter "+user+" --delete-config SCRAM-SHA-512", `Completed`),
 		admin(configs, "--describe --entity-type users", `^$`),
-		refused(topics, "--list", `SaslAuthenticationException`),
+		rejected(topics, "--list", `SaslAuthenticationException`),
 	}
 }

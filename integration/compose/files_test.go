@@ -93,7 +93,7 @@ func (p project) service(t *testing.T, name string) service {
 	return found
 }
 
-// isStore tells whether nodes find the service under the name of their store.
+// isStore reports whether nodes find the service under the name of their store.
 func (s service) isStore() bool { return slices.Contains(s.Networks["firn"], "store") }
 
 // decode reads a YAML file in which everything must be known, and nothing may stand twice.

@@ -21,7 +21,7 @@ type difference struct {
 	reason      string
 }
 
-// matches tells whether this is the difference that was seen.
+// matches reports whether this is the difference that was seen.
 func (d *difference) matches(request, field, kafka, firn string) bool {
 	return glob(d.request, request) && glob(d.field, field) &&
 		glob(cmp.Or(d.kafka, "*"), kafka) && glob(cmp.Or(d.firn, "*"), firn)

@@ -77,16 +77,16 @@ func TestRightsAreThoseOfApacheKafka(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	used, refusals := map[string]bool{}, 0
+	used, rejections := map[string]bool{}, 0
 	for i, ours := range steps[0] {
 		theirs := steps[1][i].outcome
-		refused := len(apitest.Denials(theirs.response))+len(apitest.Denials(ours.outcome.response)) > 0
-		if refused {
-			refusals++
+		rejected := len(apitest.Denials(theirs.response))+len(apitest.Denials(ours.outcome.response)) > 0
+		if rejected {
+			rejections++
 		}
 		for _, f := range compare(kafkaPeer, firnPeer, theirs, ours.outcome) {
 			where := ours.name + ": " + f.path
-			if !refused && !ofRights.MatchString(where) || notOfRights.MatchString(where) {
+			if !rejected && !ofRights.MatchString(where) || notOfRights.MatchString(where) {
 				continue
 			}
 			if at := slices.IndexFunc(otherRights, func(p string) bool { return regexp.MustCompile(p).MatchString(where) }); at >= 0 {
@@ -96,7 +96,7 @@ func TestRightsAreThoseOfApacheKafka(t *testing.T) {
 			t.Errorf("%s: kafka %s, firn %s", where, f.kafka, f.firn)
 		}
 	}
-	if t.Logf("%d requests, of which %d were refused", len(steps[0]), refusals); len(used) != len(otherRights) {
+	if t.Logf("%d requests, of which %d were refused", len(steps[0]), rejections); len(used) != len(otherRights) {
 		t.Errorf("of the listed differences only these occur: %v", used)
 	}
 }

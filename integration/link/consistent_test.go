@@ -43,7 +43,7 @@ func (w *world) processOrders(words string, offset int64) {
 
 // withholdTopic is withholdRecords for one topic.
 func (w *world) withholdTopic(name string) (release func()) {
-	withheld, _ := w.source.Image().Heading(name)
+	withheld, _ := w.source.Image().TopicInfo(name)
 	return rewrite(w, func(_ *kmsg.FetchRequest, response *kmsg.FetchResponse) {
 		time.Sleep(100 * time.Millisecond)
 		for _, topic := range response.Topics {

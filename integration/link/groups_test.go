@@ -43,7 +43,7 @@ func (c *cluster) groupOffset(group string) string {
 	c.Must(kadm.NewClient(client).FindGroupCoordinators(c.Ctx(), group).Error())
 	coordinator := c.Client(kgo.SeedBrokers(c.leader(kafka.GroupMetadataTopic, 0).Name + ":9092"))
 	defer coordinator.Close()
-	topic, _ := c.live().Image().Heading("orders")
+	topic, _ := c.live().Image().TopicInfo("orders")
 	request := kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{
 		Group: group, MemberEpoch: -1,
 		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "orders", TopicID: topic.ID, Partitions: []int32{0}}},
@@ -159,7 +159,7 @@ func TestOffsetsPendingInATransactionAreAskedForAgain(t *testing.T) {
 		producer := w.source.begin("processor", "output", "x")
 		id, epoch, err := producer.ProducerID(w.Ctx())
 		w.Must(err)
-		topic, _ := w.source.Image().Heading("orders")
+		topic, _ := w.source.Image().TopicInfo("orders")
 		stage := func(group string) {
 			commit := kmsg.TxnOffsetCommitRequest{
 				TransactionalID: "processor", Group: group, ProducerID: id, ProducerEpoch: epoch, Generation: -1,

@@ -144,12 +144,12 @@ func (c *cluster) batches(topic string, partition int32) (all []record.Batch, er
 	if err != nil {
 		return nil, err
 	}
-	heading, _ := leader.Image().Heading(topic)
+	info, _ := leader.Image().TopicInfo(topic)
 	for offset := starts[topic][partition].Offset; ; {
 		request, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 		request.ReplicaID, request.SessionEpoch, request.MinBytes, request.MaxWaitMillis = -1, -1, 1, 100
-		request.Topics = []kmsg.FetchRequestTopic{{TopicID: heading.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		request.Topics = []kmsg.FetchRequestTopic{{TopicID: info.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		response, err := request.RequestWith(c.Ctx(), client.SeedBrokers()[0])
 		if err != nil {
 			return nil, err
@@ -174,8 +174,8 @@ func (w *world) awaitCopied(topics ...string) {
 		return fmt.Sprint(text, err)
 	}
 	for _, topic := range topics {
-		heading, _ := w.source.leader(topic, 0).Image().Heading(topic)
-		for p := int32(0); heading.Has(p); p++ {
+		info, _ := w.source.leader(topic, 0).Image().TopicInfo(topic)
+		for p := int32(0); info.Has(p); p++ {
 			w.Eventually(fmt.Sprintf("the copy of %s-%d", topic, p), func() any {
 				original, err := w.source.batches(topic, p)
 				if want, got := describe(original, err), describe(w.target.batches(topic, p)); err != nil || got != want {

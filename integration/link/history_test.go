@@ -18,7 +18,7 @@ func (c *cluster) produceBatch(client *kgo.Client, options record.BuilderOptions
 	c.Helper()
 	b := record.NewBuilder(options)
 	b.Append(at.UnixMilli(), nil, []byte(value))
-	topic, _ := c.Image().Heading("t")
+	topic, _ := c.Image().TopicInfo("t")
 	request := kmsg.NewPtrProduceRequest()
 	request.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}},

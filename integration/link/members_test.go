@@ -16,7 +16,7 @@ func (c *cluster) arrive(group string) (codes []string) {
 	consumer, streams := kmsg.NewPtrConsumerGroupHeartbeatRequest(), kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	consumer.Group, consumer.MemberID, consumer.MemberEpoch = group, member, epoch
 	streams.Group, streams.MemberID, streams.MemberEpoch = group, member, epoch
-	topic, _ := c.Image().Heading("orders")
+	topic, _ := c.Image().TopicInfo("orders")
 	broker := c.Client().SeedBrokers()[0]
 	for _, request := range []kmsg.Request{
 		consumer, streams, &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: member, MemberEpoch: epoch},

@@ -108,7 +108,7 @@ func TestBatchesInFlightAtThePromotionKeepTheirOrder(t *testing.T) {
 		produce := func(sequence int32, value string) error {
 			b := record.NewBuilder(record.BuilderOptions{ProducerID: id, BaseSequence: sequence})
 			b.Append(time.Now().UnixMilli(), nil, []byte(value))
-			topic, _ := w.target.Image().Heading("t")
+			topic, _ := w.target.Image().TopicInfo("t")
 			request := kmsg.NewPtrProduceRequest()
 			request.Topics = []kmsg.ProduceRequestTopic{{
 				Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}},

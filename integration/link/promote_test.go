@@ -70,7 +70,7 @@ func (w *world) resumeLink(change link.Change, topics ...string) error {
 }
 
 func (w *world) storedState(name string, state image.LinkState) bool {
-	topic, _ := w.target.live().Image().Heading(name)
+	topic, _ := w.target.live().Image().TopicInfo(name)
 	return topic.Link.Is(state)
 }
 

@@ -367,7 +367,7 @@ func TestIdempotentProducerContinuesAndItsRetryIsStoredOnce(t *testing.T) {
 		produce := func(sequence int32, value string) string {
 			b := record.NewBuilder(record.BuilderOptions{ProducerID: batches[0].ProducerID(), BaseSequence: sequence})
 			b.Append(time.Now().UnixMilli(), nil, []byte(value))
-			topic, _ := w.target.Image().Heading("t")
+			topic, _ := w.target.Image().TopicInfo("t")
 			request := kmsg.NewPtrProduceRequest()
 			request.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}}}}
 			response, err := request.RequestWith(w.Ctx(), w.target.Client().SeedBrokers()[0])

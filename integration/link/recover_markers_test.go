@@ -20,19 +20,19 @@ func (w *world) missAbortMarker(knowsDeletion bool, elections int) {
 	producer := w.source.begin("t", "a", "y")
 	w.awaitCopied("a")
 	time.Sleep(2 * time.Minute)
-	topic, _ := w.target.Image().Heading("a")
-	refuse := func(when objectstore.Predicate) {
+	topic, _ := w.target.Image().TopicInfo("a")
+	reject := func(when objectstore.Predicate) {
 		for _, node := range w.target.nodes {
 			node.Bucket.SetRules(objectstore.Rule{When: when, Then: objectstore.Refuse()})
 		}
 	}
 	if knowsDeletion {
-		refuse(objectstore.Always())
+		reject(objectstore.Always())
 		w.target.DeleteTopic("a")
 		time.Sleep(2 * time.Second)
 	}
 	w.target.Stop()
-	refuse(objectstore.And(objectstore.On(objectstore.OpPut), objectstore.KeyContains("/meta/ckpt/")))
+	reject(objectstore.And(objectstore.On(objectstore.OpPut), objectstore.KeyContains("/meta/ckpt/")))
 	time.Sleep(10 * time.Second)
 	if !knowsDeletion {
 		w.target.live().DeleteTopic("a")

@@ -31,7 +31,7 @@ func (exportedCopy) Release()                                   {}
 
 func (c exportedCopy) run() export.Result {
 	c.w.Helper()
-	topic, _ := c.w.target.Image().Heading("t")
+	topic, _ := c.w.target.Image().TopicInfo("t")
 	brokers := &source.Brokers{Client: c.w.target.Client(), Topic: "t", TopicID: topic.ID}
 	e := &export.Export{
 		Source: &source.Topic{Brokers: brokers}, Lineage: brokers, FS: vfs.NewMem(), Scratch: "scratch",

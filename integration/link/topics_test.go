@@ -21,7 +21,7 @@ import (
 func (w *world) awaitOverrides(name, want string) {
 	w.Helper()
 	w.Eventually("the overrides of "+name, func() any {
-		topic, _ := w.target.live().Image().Heading(name)
+		topic, _ := w.target.live().Image().TopicInfo(name)
 		return topic.Configs
 	}, "map["+strings.ReplaceAll(want, "=", ":")+"]")
 }

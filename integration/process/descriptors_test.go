@@ -44,9 +44,9 @@ func crowd(t *testing.T, address string) (leave func()) {
 	}
 }
 
-// TestF3FewDescriptorsAreNoDamage has more partitions and clients than the node may have files open. Who comes too much
+// TestFewDescriptorsAreNoDamage has more partitions and clients than the node may have files open. Who comes too much
 // is turned away; the others go on, no record is lost, and nothing is taken for a broken disk.
-func TestF3FewDescriptorsAreNoDamage(t *testing.T) {
+func TestFewDescriptorsAreNoDamage(t *testing.T) {
 	node := Serve(t, Options{Prefix: withFewDescriptors(), Set: []string{"log.retention.check.interval.ms=200"}})
 	node.CreateTopic("wide", manyPartitions, "internal.segment.bytes=2000", "retention.bytes=100000")
 	client := node.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))

@@ -61,8 +61,8 @@ func (f *filler) produce() error {
 	return err
 }
 
-// untilRefused fills the disk, and expects to be told that it is full.
-func (f *filler) untilRefused() {
+// untilRejected fills the disk, and expects to be told that it is full.
+func (f *filler) untilRejected() {
 	f.t.Helper()
 	for range 2 * smallDisk / fillBytes {
 		if err := f.produce(); err != nil {
@@ -118,7 +118,7 @@ func TestCR08CR09AFullDisk(t *testing.T) {
 	}
 	settings := []string{"internal.segment.bytes=1000000", "file.delete.delay.ms=0"}
 	node.CreateTopic("fills", 1, settings...)
-	f.untilRefused()
+	f.untilRejected()
 	if least := (smallDisk - diskReserve) / 2 / fillBytes; f.stored < least {
 		t.Errorf("refused after %d records, with room for %d", f.stored, least)
 	}
@@ -143,7 +143,7 @@ func TestCR08CR09AFullDisk(t *testing.T) {
 	f.stored = 0
 	f.untilStored()
 	f.expectAllReadable(node)
-	f.untilRefused()
+	f.untilRejected()
 
 	// Somebody else takes the reserve, too.
 	foreign := filepath.Join(inside, "foreign")
@@ -158,10 +158,10 @@ func TestCR08CR09AFullDisk(t *testing.T) {
 	}
 	_ = took.Close()
 	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "when-nothing-is-left")
-	if refusal := (*kadm.ErrAndMessage)(nil); !errors.Is(err, kerr.KafkaStorageError) {
+	if rejection := (*kadm.ErrAndMessage)(nil); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("creating a topic when nothing is left: %v", err)
-	} else if errors.As(err, &refusal) && !strings.Contains(refusal.ErrMessage, "firn.log.dirs.reserve.bytes") {
-		t.Errorf("the refusal says only %q", refusal.ErrMessage)
+	} else if errors.As(err, &rejection) && !strings.Contains(rejection.ErrMessage, "firn.log.dirs.reserve.bytes") {
+		t.Errorf("the refusal says only %q", rejection.ErrMessage)
 	}
 	if err := f.produce(); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("produced when nothing is left: %v", err)

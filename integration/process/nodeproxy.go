@@ -146,7 +146,7 @@ func (p *nodeProxy) connect(ctx context.Context, caller net.Conn, to int, addres
 	<-ctx.Done()
 }
 
-// passes tells whether something gets from one node to another. It waits for the end of a silent cut.
+// passes reports whether something gets from one node to another. It waits for the end of a silent cut.
 func (p *nodeProxy) passes(from, to int) bool {
 	p.mu.Lock()
 	cut := p.cut

@@ -90,13 +90,13 @@ func segmentObjects(t *testing.T, s3 *S3) []string {
 
 // tokens plays the service that gives a container its credentials: for a few seconds each, and not always.
 type tokens struct {
-	refuse atomic.Bool
+	reject atomic.Bool
 	given  atomic.Int64
 }
 
 // ServeHTTP implements http.Handler.
 func (s *tokens) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
-	if s.refuse.Load() {
+	if s.reject.Load() {
 		w.WriteHeader(http.StatusInternalServerError)
 		return
 	}
@@ -131,11 +131,11 @@ func TestTI20CredentialsThatEnd(t *testing.T) {
 				load.waitFor(load.acked.Load() + 20_000)
 				Eventually(t, "credentials are renewed", func(context.Context) bool { return service.given.Load() >= 2 })
 			}
-			service.refuse.Store(true)
+			service.reject.Store(true)
 			awaitMetric(t, node, "firn_objectstore_credentials_failures_total")
 			awaitMetric(t, node, "firn_objectstore_errors_total", `status="credentials"`)
 			load.waitFor(load.acked.Load() + 20_000)
-			service.refuse.Store(false)
+			service.reject.Store(false)
 			sunk(t, node, "events")
 			before := service.given.Load()
 			proxy.Set(Some(1, 3, Every, Fault{status: 403, code: "ExpiredToken"}))

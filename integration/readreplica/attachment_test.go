@@ -47,7 +47,7 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 		r = w.newHost("restored", w.bucket, eager...).restore(id)
 		settle()
 		w.Equal("the group's records after a restore", r.Read("orders", kgo.ConsumerGroup("group")), "7:a8 8:a9")
-		topic, _ := r.Image().Heading("orders")
+		topic, _ := r.Image().TopicInfo("orders")
 		w.Equal("own setting", topic.Configs["firn.export.interval.ms"], 60000)
 
 		w.Must(r.attachments().Detach(w.Ctx(), source))
@@ -104,7 +104,7 @@ func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 func TestAtStartupAnUnreachableStoreIsRetriedAndAWrongOneFails(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a")
-		w.seen.SetRules(refuse(""))
+		w.seen.SetRules(reject(""))
 		r := w.replica()
 		w.seen.SetRules()
 		settle()

@@ -42,7 +42,7 @@ func TestWritesAreRejectedAtOnceWithTheSourcesName(t *testing.T) {
 
 		w.Must(r.Alter("orders", "firn.export.interval.ms", "60000"), w.source.Alter("orders", "retention.ms", "-1"))
 		settle()
-		topic, _ := r.Image().Heading("orders")
+		topic, _ := r.Image().TopicInfo("orders")
 		w.Equal("settings", topic.Configs, "map[firn.export.interval.ms:60000 remote.storage.enable:true retention.ms:-1]")
 		w.Equal("records", r.Read("orders"), "0:a")
 	})
@@ -66,7 +66,7 @@ func TestBrokersShareThePartitionsAndElectionsEndNoEpoch(t *testing.T) {
 			}
 			return count
 		}
-		w.seen.SetRules(refuse("")) // so nothing can be copied
+		w.seen.SetRules(reject("")) // so nothing can be copied
 		second, third := w.member(2).start(), w.member(3).start()
 		settle()
 		w.Equal("leaders", leaders(), "map[1:2 2:2 3:2]")
@@ -120,8 +120,8 @@ func TestTransactionsAppearPartitionByPartitionAndNeverAborted(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("orders", 2)
 		settle()
-		topic, _ := w.source.Image().Heading("orders")
-		w.source.Bucket.SetRules(refuse(segment.Prefix(w.source.Image().ClusterID, kafka.TopicIDPartition{ID: topic.ID, Partition: 1})))
+		topic, _ := w.source.Image().TopicInfo("orders")
+		w.source.Bucket.SetRules(reject(segment.Prefix(w.source.Image().ClusterID, kafka.TopicIDPartition{ID: topic.ID, Partition: 1})))
 		consumer := w.replica().Client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		producer := w.source.Client(kgo.TransactionalID("job"), kgo.TransactionTimeout(10*time.Minute))
 		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {

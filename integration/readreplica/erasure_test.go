@@ -45,7 +45,7 @@ func TestAReplicaFollowsAnErasureOfSegmentsThatItFoundWithoutACheckpoint(t *test
 	run(t, func(w *world) {
 		w.orders("a1 b1")
 		cluster := w.source.Image().ClusterID
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("a2 b2")
 		w.source.Stop()
 		running, stopped := w.replica(), w.replica()

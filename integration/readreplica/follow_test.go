@@ -81,7 +81,7 @@ func TestAReplicaFollowsDeletedRecordsAndTheirUndo(t *testing.T) {
 func TestObjectsThatArriveAfterTheirCheckpointAreRetried(t *testing.T) {
 	run(t, func(w *world) {
 		w.orders("a", "b")
-		id, _ := w.source.Image().Heading("orders")
+		id, _ := w.source.Image().TopicInfo("orders")
 		w.source.Stop()
 		putBack := w.withhold(w.keys(id.ID.Hex())[1])
 		r := w.replica()
@@ -107,11 +107,11 @@ func TestSegmentsThatNoCheckpointNamesAreFoundAndKept(t *testing.T) {
 		w.upload("a")
 		poll := w.Takes(2*time.Second, 20*time.Second) // 30 of them must outlast the next steps
 		running, older := w.replica(fmt.Sprint("firn.attach.poll.ms=", poll.Milliseconds())), len(w.keys("/meta/ckpt/"))
-		w.seen.SetRules(refuse(""))
+		w.seen.SetRules(reject(""))
 		w.source.create("later", 1)
 		settle()
 		later := w.keys("/meta/ckpt/")[older:]
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("b")
 		w.source.Stop()
 		putBack := w.withhold(later...)
@@ -245,7 +245,7 @@ func TestANameConflictCostsNoRequests(t *testing.T) {
 		w.MayEndWith("attachment_topics_skipped")
 		w.source.create("taken", 1)
 		w.orders("a")
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("b")
 		w.source.Stop()
 		r := w.replica("firn.attach=", "firn.attach.poll.ms=10000")

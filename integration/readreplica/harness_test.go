@@ -196,13 +196,13 @@ func (w *world) withhold(keys ...string) (putBack func()) {
 	}
 }
 
-func refuse(part string) objectstore.Rule {
+func reject(part string) objectstore.Rule {
 	return objectstore.Rule{When: objectstore.KeyContains(part), Then: objectstore.Refuse()}
 }
 
-// refuseCheckpoints fails their writes only. A source that cannot list them cannot check its ownership, and uploads
+// rejectCheckpoints fails their writes only. A source that cannot list them cannot check its ownership, and uploads
 // nothing.
-func refuseCheckpoints() (rules []objectstore.Rule) {
+func rejectCheckpoints() (rules []objectstore.Rule) {
 	for _, operation := range []objectstore.Operation{objectstore.OpPut, objectstore.OpPutIfAbsent} {
 		when := objectstore.And(objectstore.On(operation), objectstore.KeyContains("/meta/"))
 		rules = append(rules, objectstore.Rule{When: when, Then: objectstore.Refuse()})

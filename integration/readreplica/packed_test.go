@@ -20,7 +20,7 @@ func TestPackedObjectsGiveNoAbortedRecordsToConsumersShareGroupsOrTables(t *test
 		}
 		settle()
 		r := w.replica()
-		topic, _ := r.Image().Heading("orders")
+		topic, _ := r.Image().TopicInfo("orders")
 		_, items, err := r.Inspect().Items(kafka.TopicIDPartition{ID: topic.ID})
 		w.Must(err)
 		w.Equal("an object is packed", command.HasPacked(items), true)

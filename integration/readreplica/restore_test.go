@@ -47,7 +47,7 @@ func TestARestoredReplicaWaitsForTheSourcesOffsets(t *testing.T) {
 		settle()
 		id := r.Image().ClusterID
 		r.Stop()
-		w.seen.SetRules(refuse(""))
+		w.seen.SetRules(reject(""))
 		r = w.newHost("restored", own, "firn.object.store=s3://own").restore(id)
 		consumer := r.Client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("group"))
 		time.Sleep(3 * time.Second)

@@ -39,15 +39,15 @@ func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
 			run(t, func(w *world) {
 				w.source.create("_schemas", 1)
 				w.uploadSchemas("1")
-				topic, _ := w.source.Image().Heading("_schemas")
+				topic, _ := w.source.Image().TopicInfo("_schemas")
 				cluster := w.source.Image().ClusterID
-				w.source.Bucket.SetRules(refuseCheckpoints()...)
+				w.source.Bucket.SetRules(rejectCheckpoints()...)
 				w.uploadSchemas("2 3")
 				w.source.Stop()
 				r := w.replica("firn.registry.listener=replica1:8081")
 				w.Equal("subjects", r.subjects(), `["1","2","3"]`)
 
-				w.seen.SetRules(refuse(""))
+				w.seen.SetRules(reject(""))
 				w.withhold(w.keys(topic.ID.Hex())[1:]...)
 				w.source = w.newSource("restored", w.bucket).restore(cluster)
 				w.uploadSchemas(later)

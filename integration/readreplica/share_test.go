@@ -54,7 +54,7 @@ func (k worker) take(records int32, ack int8) (taken []string) {
 	joined, err := join.RequestWith(k.Ctx(), k.conn)
 	k.Must(err)
 	k.Must(kerr.ErrorForCode(joined.ErrorCode))
-	topic, _ := k.Image().Heading("orders")
+	topic, _ := k.Image().TopicInfo("orders")
 	request := kmsg.ShareFetchRequest{
 		GroupID: &join.GroupID, MemberID: &join.MemberID, MaxWaitMillis: 500, MaxBytes: 1 << 20, MaxRecords: records,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
@@ -128,8 +128,8 @@ func TestShareGroupsRepeatNothingAfterElectionsInEitherCluster(t *testing.T) {
 func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
-		topic, _ := w.source.Image().Heading("orders")
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		topic, _ := w.source.Image().TopicInfo("orders")
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		k := w.replica().worker(earliest)
@@ -144,8 +144,8 @@ func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.T) {
 	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
-		topic, _ := w.source.Image().Heading("orders")
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		topic, _ := w.source.Image().TopicInfo("orders")
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		own, settings := objectstore.NewMemory(), []string{"firn.object.store=s3://own", "firn.attach=" + sourceURL}
@@ -158,7 +158,7 @@ func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.
 		k := r.worker(earliest)
 		w.Equal("records", k.drain(), "0:a 1:b 2:c")
 
-		w.seen.SetRules(refuse("/meta/")) // the replica never sees the shorter log
+		w.seen.SetRules(reject("/meta/")) // the replica never sees the shorter log
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
 		w.restoreSource(options)
 		w.upload("x y z")

@@ -29,7 +29,7 @@ func (exportedOrders) Pin() json.RawMessage                       { return nil }
 func (exportedOrders) Release()                                   {}
 
 func (h *host) export(lake objectstore.Bucket) (export.Result, error) {
-	topic, _ := h.Image().Heading("orders")
+	topic, _ := h.Image().TopicInfo("orders")
 	brokers := &source.Brokers{Client: h.Client(), Topic: "orders", TopicID: topic.ID}
 	e := &export.Export{
 		Source: &source.Topic{Brokers: brokers}, Lineage: brokers, FS: vfs.NewMem(), Scratch: "scratch",
@@ -54,9 +54,9 @@ func (h *host) expectExport(lake objectstore.Bucket, rows int, diverged ...expor
 func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 	runWithBothRestores(t, func(w *world, options firn.RestoreOptions) {
 		w.orders("a")
-		topic, _ := w.source.Image().Heading("orders")
+		topic, _ := w.source.Image().TopicInfo("orders")
 		lake := objectstore.NewMemory()
-		w.source.Bucket.SetRules(refuseCheckpoints()...)
+		w.source.Bucket.SetRules(rejectCheckpoints()...)
 		w.upload("b c")
 		w.source.Stop()
 		r := w.replica()
@@ -64,7 +64,7 @@ func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 
 		w.withhold(w.keys(topic.ID.Hex())[1:]...)
 		w.restoreSource(options)
-		w.seen.SetRules(refuse("/seg/")) // the replica gets the new manifest, but not its leader epochs
+		w.seen.SetRules(reject("/seg/")) // the replica gets the new manifest, but not its leader epochs
 		w.upload("x y z")
 		if result, err := r.export(lake); err == nil {
 			t.Errorf("a run without the source's leader epochs has added %d rows", result.Rows)
@@ -85,7 +85,7 @@ func TestATableRepeatsNothingAtAReplicaThatIsBehindOrHasHadElections(t *testing.
 		behind.NewEpoch()
 		ahead.NewEpoch()
 		ahead.NewEpoch()
-		stale.SetRules(refuse("/meta/"))
+		stale.SetRules(reject("/meta/"))
 		w.upload("b c")
 		ahead.expectExport(lake, 3)
 		w.Equal("records at the replica that is behind", behind.Read("orders"), "0:a")

@@ -56,7 +56,7 @@ func erasedRecords(a *actor) {
 
 // awaitsPausedLink reports whether an erasure asks the operator to resume a link that a restore has paused.
 func awaitsPausedLink(img *image.Image, e *image.Erasure) bool {
-	topic, _ := img.HeadingByID(e.TopicID)
+	topic, _ := img.TopicInfoByID(e.TopicID)
 	return topic.Link.Is(image.LinkPaused) && slices.ContainsFunc(erase.Describe(img, e).Waiting, func(reason string) bool {
 		return strings.Contains(reason, "firn link resume")
 	})
@@ -71,7 +71,7 @@ func (a *actor) finishErasures(current func() *image.Image, options ...kgo.Opt) 
 	a.within(a.afterCleanup(2*retryTimeout), "all erasures are done", func() error {
 		img := current()
 		for _, e := range img.Erasures {
-			if topic, _ := img.HeadingByID(e.TopicID); e.Stage != image.ErasureDone && settings.IsHeld(topic.Configs) {
+			if topic, _ := img.TopicInfoByID(e.TopicID); e.Stage != image.ErasureDone && settings.IsHeld(topic.Configs) {
 				_ = a.alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
 			}
 			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted && !awaitsPausedLink(img, e) {

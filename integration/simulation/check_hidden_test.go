@@ -115,7 +115,7 @@ func readHiddenObjects(a *actor) {
 		_, err := a.readRemote(p.replicas[at].process, p.id, 0)
 		a.must(fmt.Sprintf("read the objects of %v, which hides %v", p.placed, p.Tier.Undo.Ranges()), err)
 		a.reach(hiddenObjectsRead, 1)
-		if topic, _ := s.image.HeadingByID(p.id.ID); settings.IsHeld(topic.Configs) && p.Tier.Undo.DueEnd(s.image.ElapsedMs) > 0 {
+		if topic, _ := s.image.TopicInfoByID(p.id.ID); settings.IsHeld(topic.Configs) && p.Tier.Undo.DueEnd(s.image.ElapsedMs) > 0 {
 			a.reach(heldPastDue, 1)
 		}
 	}
@@ -132,7 +132,7 @@ func (s *simulation) findKeptSince(earlier *image.Image) error {
 	}
 	for _, p := range placedIn(earlier) {
 		now, found := img.PartitionByID(p.id)
-		topic, _ := img.HeadingByID(p.id.ID)
+		topic, _ := img.TopicInfoByID(p.id.ID)
 		if found && p.Tier != nil && now.Tier.Start < p.Tier.ShownStart() && now.Tier.Undo.Hides() &&
 			!settings.IsHeld(topic.Configs) {
 			return fmt.Errorf("%v still hides %v at %d ms", p, now.Tier.Undo.Ranges(), img.ElapsedMs)

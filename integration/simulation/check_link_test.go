@@ -22,12 +22,12 @@ import (
 func (m *migration) copyOf(p *partition) *partition {
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
-	heading, found := m.model.newest.Heading(p.topic.name)
-	if !found || !heading.Has(p.number) {
+	info, found := m.model.newest.TopicInfo(p.topic.name)
+	if !found || !info.Has(p.number) {
 		return nil
 	}
-	p.id.ID = heading.ID // erasures name it
-	return &partition{&topic{name: heading.Name, id: kadm.TopicID(heading.ID), padding: p.topic.padding}, p.number, p.history}
+	p.id.ID = info.ID // erasures name it
+	return &partition{&topic{name: info.Name, id: kadm.TopicID(info.ID), padding: p.topic.padding}, p.number, p.history}
 }
 
 // deletedAtSource returns the offset below which a link may have found a partition's records deleted.
@@ -138,8 +138,8 @@ func (m *migration) explains(finding view.HealthFinding) bool {
 func (m *migration) noteUnlisted() {
 	for _, p := range m.originals() {
 		var known int64
-		if heading, found := m.image().Heading(p.topic.name); found && int(p.number) < len(heading.Link.Cuts) {
-			known = heading.Link.Cuts[p.number].SourceEnd
+		if info, found := m.image().TopicInfo(p.topic.name); found && int(p.number) < len(info.Link.Cuts) {
+			known = info.Link.Cuts[p.number].SourceEnd
 		}
 		if m.forced && m.replicaAtSource(p).End > known {
 			m.model.mu.Lock()
@@ -212,8 +212,8 @@ func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partitio
 		}
 		return nil
 	}
-	heading, _ := m.image().Heading(original.topic.name)
-	cut, outcomes := heading.Link.Cuts[original.number].Offset, log.outcomes()
+	info, _ := m.image().TopicInfo(original.topic.name)
+	cut, outcomes := info.Link.Cuts[original.number].Offset, log.outcomes()
 	for _, batch := range log.batches {
 		end, ended := outcomes[batch.BaseOffset()]
 		open := batch.IsTransactional() && batch.Count() > 0 && (!ended || end.marker >= cut)
@@ -228,7 +228,7 @@ func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partitio
 		a.failf("%v was promoted at offset %d, beyond %v", original, cut, log)
 	}
 	*log = log.below(cut)
-	t := a.withPartitions(*copied.topic, int(heading.PartitionCount))
+	t := a.withPartitions(*copied.topic, int(info.PartitionCount))
 	p := t.partitions[original.number]
 	m.inherit(p, original, cut)
 	if int(p.number) == len(t.partitions)-1 {
@@ -321,7 +321,7 @@ func (m *migration) checkAtTheEnd(a *actor) {
 			}
 		}
 	}
-	if slices.ContainsFunc(s.image.LinkTopics(linkName), func(t image.Heading) bool { return t.Link.CopiedAgain }) {
+	if slices.ContainsFunc(s.image.LinkTopics(linkName), func(t image.TopicInfo) bool { return t.Link.CopiedAgain }) {
 		a.reach(linkCopiedAgain, 1)
 	}
 }

@@ -66,7 +66,7 @@ func describeMetadata(a *actor, process *firn.Node) (lines []string) {
 		}
 		add(broker, rack)
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if topic.Link != nil {
 			add(topic.Name, *topic.Link)
 			topic.Link = nil

@@ -239,7 +239,7 @@ func (a *actor) coordinatorPartition(topic, key string) kafka.TopicPartition {
 	if topic == transactionsTopic {
 		partitions = config.TransactionTopic.Partitions
 	}
-	if created, exists := a.newestImage().Heading(topic); exists { // another node's file may have decided
+	if created, exists := a.newestImage().TopicInfo(topic); exists { // another node's file may have decided
 		partitions = created.PartitionCount
 	}
 	return kafka.TopicPartition{Topic: topic, Partition: partitionOfKey(key, partitions)}

@@ -98,7 +98,7 @@ func (c *replicaCluster) checkCaughtUp(a *actor) {
 func (c *replicaCluster) compareRecords(a *actor, client *rawClient, p *partition) error {
 	source := oneOf(a.random, a.brokers()...).serving()
 	img := product.Inspect(source).Image()
-	topic, _ := img.HeadingByID(p.id.ID)
+	topic, _ := img.TopicInfoByID(p.id.ID)
 	spec, found := img.PartitionByID(p.id)
 	if !found || spec.Tier == nil || !settings.IsTiered(topic.Configs) {
 		return nil

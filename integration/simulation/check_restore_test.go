@@ -88,7 +88,7 @@ func (a *actor) takeBackup() *backup {
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
 		for _, p := range placedIn(img) {
-			topic, _ := img.Heading(p.topic)
+			topic, _ := img.TopicInfo(p.topic)
 			if p.Tier == nil || p.Tier.Segments == 0 {
 				continue
 			}
@@ -118,7 +118,7 @@ func (a *actor) completeBackup() (*backup, error) {
 	savedOffsets, configs := map[groupPartition]int64{}, map[string]map[string]string{}
 	for _, group := range saved.Groups {
 		for _, share := range group.Shares {
-			if topic, found := img.HeadingByID(share.ID); found {
+			if topic, found := img.TopicInfoByID(share.ID); found {
 				savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: topic.Name, Partition: share.Partition}}] = max(share.Start, 0)
 			}
 		}
@@ -129,11 +129,11 @@ func (a *actor) completeBackup() (*backup, error) {
 	if !maps.Equal(offsets, savedOffsets) {
 		return nil, fmt.Errorf("groups have committed %v, and the checkpoint has %v", offsets, savedOffsets)
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if topic.Internal {
 			continue
 		}
-		if there, _ := saved.Image().HeadingByID(topic.ID); there.PartitionCount != topic.PartitionCount ||
+		if there, _ := saved.Image().TopicInfoByID(topic.ID); there.PartitionCount != topic.PartitionCount ||
 			!maps.Equal(there.Configs, topic.Configs) {
 			return nil, fmt.Errorf("the cluster has %+v, and the checkpoint %+v", topic, there)
 		}
@@ -226,7 +226,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	for _, log := range b.logs {
 		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.
 		_, deleted := img.Deleted(log.id.ID)
-		topic, _ := img.Heading(log.topic)
+		topic, _ := img.TopicInfo(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
 		if !deleted && !unsaved && !uploadedAfterDisabling(saved, log) {
 			a.expectRestoredLog(log, ends[log.name()], a.retainedFrom(restored, log, ends[log.name()]))
@@ -234,7 +234,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	}
 	if b.configs != nil {
 		for _, name := range slices.Sorted(maps.Keys(b.configs)) {
-			if topic, found := img.Heading(name); !found || !maps.Equal(topic.Configs, b.configs[name]) {
+			if topic, found := img.TopicInfo(name); !found || !maps.Equal(topic.Configs, b.configs[name]) {
 				a.failf("topic %s had the settings %v, and comes back as %+v", name, b.configs[name], topic)
 			}
 		}
@@ -266,7 +266,7 @@ func (l restoredLog) Write(line []byte) (int, error) {
 // record that it removed must have expired, or be followed by retention.bytes.
 func (a *actor) retainedFrom(node *firn.Node, log remoteLog, restored firn.RestoredPartition) int64 {
 	img := product.Inspect(node).Image()
-	topic, _ := img.HeadingByID(log.id.ID)
+	topic, _ := img.TopicInfoByID(log.id.ID)
 	spec, found := img.PartitionByID(log.id)
 	config, err := settings.ResolveTopic(topic.Configs, settings.NoBroker)
 	if err != nil || !found || spec.Tier == nil {
@@ -360,7 +360,7 @@ func (a *actor) expectRestoredOffsets(
 ) {
 	want := map[groupPartition]int64{}
 	for key, offset := range b.offsets {
-		if topic, _ := img.Heading(key.Topic); !topic.Linked() && !kafka.IsImportPosition(key.group) {
+		if topic, _ := img.TopicInfo(key.Topic); !topic.Linked() && !kafka.IsImportPosition(key.group) {
 			offset = min(offset, ends[key.TopicPartition].End)
 		}
 		want[key] = offset

@@ -56,7 +56,7 @@ func (e *episode) awaitUsableCheckpoint() (saved *checkpoint.Checkpoint) {
 			return err
 		}
 		for _, t := range e.allTopics() {
-			if found, _ := saved.Image().HeadingByID(kafka.TopicID(t.id)); int(found.PartitionCount) < len(t.partitions) {
+			if found, _ := saved.Image().TopicInfoByID(kafka.TopicID(t.id)); int(found.PartitionCount) < len(t.partitions) {
 				return errors.New("it lacks partitions of " + t.name)
 			}
 		}
@@ -65,7 +65,7 @@ func (e *episode) awaitUsableCheckpoint() (saved *checkpoint.Checkpoint) {
 				return errors.New("it lacks the link of " + t.Name)
 			}
 		}
-		if _, found := saved.Image().Heading(importedTopic); !found && e.has("import") {
+		if _, found := saved.Image().TopicInfo(importedTopic); !found && e.has("import") {
 			return errors.New("it lacks " + importedTopic)
 		}
 		if e.has("share-group") && !slices.ContainsFunc(saved.Groups, func(g checkpoint.Group) bool {
@@ -125,7 +125,7 @@ func (e *episode) setBack(to setback) {
 
 // promisesNewOffsets reports whether the guarantees promise that a partition of a checkpoint does not reuse offsets.
 func promisesNewOffsets(saved *checkpoint.Checkpoint, id kafka.TopicIDPartition) bool {
-	topic, _ := saved.Image().HeadingByID(id.ID)
+	topic, _ := saved.Image().TopicInfoByID(id.ID)
 	p, found := saved.Image().PartitionByID(id)
 	return found && p.Tier != nil && settings.IsTiered(topic.Configs) && topic.Name != settings.RegistryTopic &&
 		saved.Root.FeatureLevel >= command.Level9
@@ -170,7 +170,7 @@ func (e *episode) expectMetadataOf(images []*image.Image, got *image.Image) {
 }
 
 func namedIn(img *image.Image) (things []string) {
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if !topic.Internal && topic.Name != settings.RegistryTopic {
 			things = append(things, "topic "+topic.Name)
 		}

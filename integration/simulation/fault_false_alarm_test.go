@@ -13,7 +13,7 @@ func falseAlarm(e *episode) {
 		}
 		var heals []func()
 		for _, peer := range peers {
-			heals = append(heals, e.refuse(n, peer))
+			heals = append(heals, e.reject(n, peer))
 		}
 		time.Sleep(between(e.random, 100*time.Millisecond, e.session))
 		for _, heal := range heals {

@@ -71,7 +71,7 @@ func (e *episode) cutToSurvivor(
 	defer e.model.mu.Unlock()
 	for _, h := range e.model.histories {
 		r, end := kept[h.id], int64(0)
-		topic, _ := e.model.newest.HeadingByID(h.id.ID)
+		topic, _ := e.model.newest.TopicInfoByID(h.id.ID)
 		_, known := saved.Image().PartitionByID(h.id)
 		if known || topic.Internal {
 			end = r.HighWatermark

@@ -139,7 +139,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 		clear(h.corrupt)
 	}
 	for _, t := range saved.Topics {
-		if now, _ := restored.Image().Heading(t.Name); now.ID != t.ID {
+		if now, _ := restored.Image().TopicInfo(t.Name); now.ID != t.ID {
 			if t.Tiered() {
 				e.failf("the tiered topic %s has lost its id", t.Name)
 			}
@@ -154,7 +154,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 // expectUploadsBack fails the run if a log ends before a segment whose upload was committed.
 func (e *episode) expectUploadsBack(saved *checkpoint.Checkpoint, h *history, p firn.RestoredPartition) {
 	now, exists := e.model.newest.PartitionByID(h.id)
-	topic, _ := saved.Image().HeadingByID(h.id.ID)
+	topic, _ := saved.Image().TopicInfoByID(h.id.ID)
 	if exists && now.Tier != nil && now.Tier.Segments > 0 && promisesNewOffsets(saved, h.id) &&
 		!strings.HasPrefix(topic.Name, undonePrefix) && p.End < now.Tier.End {
 		e.failf("%v was uploaded up to offset %d, and comes back as %+v", h.name, now.Tier.End, p)

@@ -136,7 +136,7 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if delta.Reset || len(delta.TopicsCreated) > 0 || len(delta.ConfigsChanged) > 0 {
-		for topic := range img.Headings() {
+		for topic := range img.TopicInfos() {
 			if topic.Internal || strings.Contains(topic.Configs["cleanup.policy"], "compact") || topic.Name == linkedTable {
 				o.compacted[topic.ID] = true
 			}
@@ -152,12 +152,12 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	}
 	for _, id := range slices.Concat(delta.PartitionsChanged, delta.TierChanged) {
 		if p, found := img.PartitionByID(id); found {
-			topic, _ := img.HeadingByID(id.ID)
+			topic, _ := img.TopicInfoByID(id.ID)
 			changed = append(changed, placed{p, id, topic.Name})
 		}
 	}
 	for _, p := range changed {
-		topic, _ := img.HeadingByID(p.id.ID)
+		topic, _ := img.TopicInfoByID(p.id.ID)
 		o.queue = append(o.queue, change{
 			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), !o.unusual[topic.ID], delta.Reset,
 		})

@@ -17,12 +17,12 @@ import (
 
 // wires holds the faults of the network and the bucket. Several episodes may have the same line cut.
 type wires struct {
-	mu      sync.Mutex // guards the fields below
-	cuts    map[[2]string]int
-	refused map[[2]string]int // pairs of hosts that cannot connect to each other
-	blocked map[string]int    // addresses that other nodes cannot connect to
-	wrong   map[string]string // addresses that lead to another one
-	outages []*outage
+	mu       sync.Mutex // guards the fields below
+	cuts     map[[2]string]int
+	rejected map[[2]string]int // pairs of hosts that cannot connect to each other
+	blocked  map[string]int    // addresses that other nodes cannot connect to
+	wrong    map[string]string // addresses that lead to another one
+	outages  []*outage
 }
 
 // outage is a fault of the bucket.
@@ -86,17 +86,17 @@ func (w *wires) blocks(address string) bool {
 	return w.blocked[address] > 0
 }
 
-// refuse resets the connections between two nodes, and refuses new ones until heal is called.
-func (a *actor) refuse(one, other *node) (heal func()) {
+// reject resets the connections between two nodes, and refuses new ones until heal is called.
+func (a *actor) reject(one, other *node) (heal func()) {
 	count := func(by int) {
 		w := &a.wires
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.refused == nil {
-			w.refused = map[[2]string]int{}
+		if w.rejected == nil {
+			w.rejected = map[[2]string]int{}
 		}
-		w.refused[[2]string{one.host(), other.host()}] += by
-		w.refused[[2]string{other.host(), one.host()}] += by
+		w.rejected[[2]string{one.host(), other.host()}] += by
+		w.rejected[[2]string{other.host(), one.host()}] += by
 	}
 	there, back := a.afflict(lineCut, one, other), a.afflict(lineCut, other, one)
 	count(1)
@@ -104,11 +104,11 @@ func (a *actor) refuse(one, other *node) (heal func()) {
 	return func() { count(-1); there(); back() }
 }
 
-func (w *wires) refuses(from *node, address string) bool {
+func (w *wires) rejects(from *node, address string) bool {
 	to, _, _ := net.SplitHostPort(address)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.refused[[2]string{from.host(), to}] > 0
+	return w.rejected[[2]string{from.host(), to}] > 0
 }
 
 func (w *wires) misdirect(wrong map[string]string) {
@@ -182,7 +182,7 @@ func (n nodeNetwork) Dial(ctx context.Context, address string) (net.Conn, error)
 	if c.Conn, err = n.Network.Dial(ctx, address); err != nil {
 		return nil, err
 	}
-	if owner.s.wires.refuses(owner, address) {
+	if owner.s.wires.rejects(owner, address) {
 		_ = c.Conn.Close()
 		return nil, syscall.ECONNREFUSED
 	}

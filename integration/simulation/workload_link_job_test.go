@@ -66,8 +66,8 @@ func (j *statefulJob) tryStart(a *actor, m *migration) {
 // move checks the job's offset after the promotion.
 func (j *statefulJob) move(a *actor, m *migration) {
 	offset, cut := j.fetch(a), int64(0)
-	if heading, found := m.image().Heading(linkedChangelog); found {
-		cut = heading.Link.Cuts[0].Offset
+	if info, found := m.image().TopicInfo(linkedChangelog); found {
+		cut = info.Link.Cuts[0].Offset
 	}
 	switch j.judge(a, m, offset, cut); {
 	case len(j.commits) == 0 || offset == j.offset:

@@ -292,7 +292,7 @@ func (m *migration) promote(a *actor) {
 
 func (m *migration) promoted() bool {
 	topics := m.image().LinkTopics(linkName)
-	return len(topics) > 0 && !slices.ContainsFunc(topics, image.Heading.Linked)
+	return len(topics) > 0 && !slices.ContainsFunc(topics, image.TopicInfo.Linked)
 }
 
 // continueHere hands the topics to the other checkers, moves the clients, and switches the source off.

@@ -211,8 +211,8 @@ func (m *streamsMember) converge() {
 func (m *streamsMember) checkSpread() error {
 	img, want := m.a.newestImage(), 0
 	for _, t := range m.a.sharedTopics() {
-		heading, _ := img.Heading(t.name)
-		want += int(heading.PartitionCount)
+		info, _ := img.TopicInfo(t.name)
+		want += int(info.PartitionCount)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

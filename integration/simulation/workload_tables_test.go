@@ -182,7 +182,7 @@ type tableRun struct {
 
 func (r *tableRun) Complete(ctx context.Context, _ *export.Plan, request *export.Request) error {
 	name := r.lake.topic.name
-	listed, err := records.ListBorders(ctx, r.source.Brokers.Client, records.OffsetRange{}, kgo.ReadCommitted(),
+	listed, err := records.ListBounds(ctx, r.source.Brokers.Client, records.OffsetRange{}, kgo.ReadCommitted(),
 		[]string{name})
 	if err != nil {
 		return err

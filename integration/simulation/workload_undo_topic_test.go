@@ -162,7 +162,7 @@ func (u *undoer) expectKept(deleted time.Time) {
 	lost := u.mayHaveLost(p.id)
 	u.model.mu.Lock()
 	defer u.model.mu.Unlock()
-	_, exists := u.model.newest.HeadingByID(p.id.ID)
+	_, exists := u.model.newest.TopicInfoByID(p.id.ID)
 	_, kept := u.model.newest.Deleted(p.id.ID)
 	uploaded := p.spec.Tier != nil && p.spec.Tier.Segments > 0
 	if !exists && !kept && uploaded && !lost && time.Since(deleted) < longestWait {
@@ -172,7 +172,7 @@ func (u *undoer) expectKept(deleted time.Time) {
 
 // checkIfPresent is for the quiet cluster, in which a topic that has come back must be readable.
 func (u *undoer) checkIfPresent() {
-	if _, exists := u.sample().image.HeadingByID(u.partition.id.ID); exists {
+	if _, exists := u.sample().image.TopicInfoByID(u.partition.id.ID); exists {
 		u.audit(u.partition)
 		u.within(time.Minute, u.partition.topic.name+" has its committed offset", u.check)
 	}

@@ -133,11 +133,11 @@ func (h *Host) Read(topic string, options ...kgo.Opt) string {
 // Fetch sends one request for partition 0 to this node.
 func (h *Host) Fetch(topic string, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
 	request, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	heading, _ := h.Image().Heading(topic)
+	info, _ := h.Image().TopicInfo(topic)
 	p.FetchOffset, p.PartitionMaxBytes = offset, 1<<20
 	request.ReplicaID, request.SessionEpoch = -1, -1
 	request.MinBytes, request.MaxWaitMillis = 1, int32(wait.Milliseconds())
-	request.Topics = []kmsg.FetchRequestTopic{{TopicID: heading.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	request.Topics = []kmsg.FetchRequestTopic{{TopicID: info.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	response, err := request.RequestWith(h.Ctx(), h.Client(kgo.SeedBrokers(h.Name + ":9092")).SeedBrokers()[0])
 	h.Must(err)
 	return response.Topics[0].Partitions[0]

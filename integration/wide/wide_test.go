@@ -148,12 +148,12 @@ func TestSeekingAWideColdTopicToATime(t *testing.T) {
 		to, err := records.ParseOffsetRange(fmt.Sprint("@", w.first.UnixMilli()+1), time.Now())
 		w.Must(err)
 		w.measure("seek", objectstore.OpGet, 48, func() {
-			listed, err := records.ListBorders(w.Ctx(), h.Client(), to, kgo.ReadUncommitted(), []string{topic})
+			listed, err := records.ListBounds(w.Ctx(), h.Client(), to, kgo.ReadUncommitted(), []string{topic})
 			w.Must(err)
 			for i := range int32(*partitions) {
-				borders, err := listed.Of(t.Context(), topic, i)
+				bounds, err := listed.Of(t.Context(), topic, i)
 				w.Must(err)
-				w.Equal("offset", to.Resolve(borders).Start, 1)
+				w.Equal("offset", to.Resolve(bounds).Start, 1)
 			}
 		})
 	})

@@ -51,7 +51,7 @@ func (a ACL) Validate() error {
 	return nil
 }
 
-// covers tells whether the ACL's pattern takes in a name.
+// covers reports whether the ACL's pattern takes in a name.
 func (a ACL) covers(name string) bool {
 	if a.Pattern == Prefixed {
 		return strings.HasPrefix(name, a.Resource.Name)
@@ -85,7 +85,7 @@ func (f Filter) Validate() error {
 	return nil
 }
 
-// Matches tells whether the filter selects an ACL.
+// Matches reports whether the filter selects an ACL.
 func (f Filter) Matches(a ACL) bool {
 	return f.matchesResource(a) && anyOr(f.Principal, a.Principal) && anyOr(f.Host, a.Host) &&
 		(f.Operation == AnyOperation || f.Operation == a.Operation) &&

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/keystore/certtest"
 )
 
-func TestF168TheCALocationMayBeADirectory(t *testing.T) {
+func TestTheCALocationMayBeADirectory(t *testing.T) {
 	dir, first, second := t.TempDir(), certtest.NewCA("first"), certtest.NewCA("second")
 	properties := "security.protocol=SSL\nssl.ca.location=" + dir
 	trusts := func(cas ...*certtest.CA) {

@@ -61,7 +61,7 @@ func (p clientProperties) resolve(environ []string, wanted func(name string) boo
 	return resolved, nil
 }
 
-// used tells whether a property may be about how to connect.
+// used reports whether a property may be about how to connect.
 func used(name string) bool {
 	switch family, _, _ := strings.Cut(name, "."); family {
 	case "bootstrap", "client", "http", "sasl", "security", "ssl":

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/keystore/certtest"
 )
 
-func TestF171AnAssertionAuthenticatesTheClient(t *testing.T) {
+func TestAnAssertionAuthenticatesTheClient(t *testing.T) {
 	const (
 		asClient = "client_assertion=signed&client_assertion_type=urn%3Aietf%3Aparams%3Aoauth%3Aclient-assertion-type%3A" +
 			"jwt-bearer&client_id=a%2Fb&grant_type=client_credentials&scope=kafka"
@@ -53,7 +53,7 @@ func TestF171AnAssertionAuthenticatesTheClient(t *testing.T) {
 	}
 }
 
-func TestF169AnIssuerMayHaveOnlyACommonName(t *testing.T) {
+func TestAnIssuerMayHaveOnlyACommonName(t *testing.T) {
 	ca := certtest.NewCA("ca")
 	trusted := certtest.Write(t.TempDir(), "ca.pem", ca.PEM())
 	for name, accepted := range map[string]bool{"localhost": true, "other": false} {

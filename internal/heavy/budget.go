@@ -88,11 +88,11 @@ func (b *Budget) EndSend() {
 	}
 }
 
-// crowded tells whether there is a step in the kernel for each processor. If the caller runs nonetheless, Go has handed
-// it the processor of such a step, and Linux would let that step wait for several scheduler ticks.
+// crowded reports whether there is a step in the kernel for each processor. If the caller runs nonetheless, Go has
+// handed it the processor of such a step, and Linux would let that step wait for several scheduler ticks.
 func (b *Budget) crowded() bool { return int(b.sending.Load()) >= b.machine.Processors }
 
-// Shared tells whether there is live traffic.
+// Shared reports whether there is live traffic.
 func (b *Budget) Shared() bool { return b != nil && b.now() < b.liveUntil.Load() }
 
 // Yield is called before a step. If the turn of heavy work is over, it waits for the next one.

@@ -95,7 +95,7 @@ func requestWith(tag uint32) *kmsg.DescribeClusterRequest {
 	return request
 }
 
-// Asks tells whether a request is that of Request.
+// Asks reports whether a request is that of Request.
 func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags, tag) != nil }
 
 // Tell puts a place into an answer.

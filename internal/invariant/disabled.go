@@ -2,5 +2,5 @@
 
 package invariant
 
-// Enabled tells whether expensive checks run in this build.
+// Enabled reports whether expensive checks run in this build.
 const Enabled = false

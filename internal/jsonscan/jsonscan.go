@@ -16,7 +16,7 @@ const Invalid = -1
 // maxDepth is that of encoding/json, which explains what is refused here.
 const maxDepth = 10000
 
-// Valid tells whether a text is one value.
+// Valid reports whether a text is one value.
 func Valid(text []byte) bool {
 	text = bytes.Trim(text, " \t\r\n")
 	return SkipValue(text, 0) == len(text)
@@ -70,7 +70,7 @@ func SkipSpace(text []byte, at int) int {
 	return at
 }
 
-// IsSpace tells whether a byte is white space.
+// IsSpace reports whether a byte is white space.
 func IsSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r') }
 
 // SkipWord passes a word such as null.

@@ -148,7 +148,7 @@ func (e Errno) Name() string {
 	return fmt.Sprintf("CODE_%d", int16(e))
 }
 
-// Retriable tells whether a client that gets the code may send the same request again.
+// Retriable reports whether a client that gets the code may send the same request again.
 func (e Errno) Retriable() bool {
 	known := kerr.TypedErrorForCode(int16(e))
 	return known != nil && known.Retriable

@@ -55,7 +55,7 @@ func (id UUID) String() string { return base64.RawURLEncoding.EncodeToString(id[
 // Hex prints 32 hexadecimal digits: the form used in object keys, where case must not matter.
 func (id UUID) Hex() string { return hex.EncodeToString(id[:]) }
 
-// IsZero tells whether the id is unset, which on the wire means "by name".
+// IsZero reports whether the id is unset, which on the wire means "by name".
 func (id UUID) IsZero() bool { return id == UUID{} }
 
 // TopicPartition names a partition by its topic's name.

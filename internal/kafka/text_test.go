@@ -2,7 +2,7 @@ package kafka
 
 import "testing"
 
-func TestF4TextIsWhatJavaReads(t *testing.T) {
+func TestTextIsWhatJavaReads(t *testing.T) {
 	for name, want := range map[string]string{
 		"":                  "",
 		"café \uFFFD 😀":     "café \uFFFD 😀",

@@ -7,7 +7,7 @@ const (
 	ShareGroupStateTopic  = "__share_group_state"
 )
 
-// IsInternalTopic tells whether a name belongs to a topic of Kafka's own.
+// IsInternalTopic reports whether a name belongs to a topic of Kafka's own.
 func IsInternalTopic(name string) bool {
 	switch name {
 	case GroupMetadataTopic, TransactionStateTopic, ShareGroupStateTopic:

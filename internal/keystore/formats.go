@@ -33,7 +33,7 @@ type keyEntry struct {
 	others  [][]byte // candidates for the rest of its chain
 }
 
-// isDER tells whether data begins as PKCS12 and a bare certificate do: with a sequence of ASN.1.
+// isDER reports whether data begins as PKCS12 and a bare certificate do: with a sequence of ASN.1.
 func isDER(data []byte) bool { return len(data) > 0 && data[0] == 0x30 }
 
 func readEntries(data []byte, password string) (entries, error) {

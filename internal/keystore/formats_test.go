@@ -35,7 +35,7 @@ func indefinite(der []byte) (ber []byte) {
 	return ber
 }
 
-func TestF168StoresOfOtherLibraries(t *testing.T) {
+func TestStoresOfOtherLibraries(t *testing.T) {
 	id := certtest.NewCA("ca").Issue("n")
 	encode := func(encoder *pkcs12.Encoder, password string) []byte {
 		return must(encoder.Encode(id.Key, id.Certificate, nil, password))
@@ -43,9 +43,9 @@ func TestF168StoresOfOtherLibraries(t *testing.T) {
 	tampered := id.PKCS12("hush")
 	tampered[len(tampered)/2] ^= 1
 	for _, test := range []struct {
-		name                           string
-		data                           []byte
-		password, keyPassword, refusal string
+		name                             string
+		data                             []byte
+		password, keyPassword, rejection string
 	}{
 		{"RC2", encode(pkcs12.LegacyRC2, "hush"), "hush", "", ""},
 		{"3DES without a password", encode(pkcs12.LegacyDES, ""), "", "", ""},
@@ -62,13 +62,13 @@ func TestF168StoresOfOtherLibraries(t *testing.T) {
 		{"JCEKS", []byte("\xce\xce\xce\xce"), "", "", "keytool -importkeystore"},
 	} {
 		own, err := decodeIdentity(test.data, test.password, test.keyPassword)
-		if !fits(err, test.refusal) || err == nil && !own.Leaf.Equal(id.Certificate) {
+		if !fits(err, test.rejection) || err == nil && !own.Leaf.Equal(id.Certificate) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
 }
 
-func TestF168OldVersionsAndUnknownSuitesAreDropped(t *testing.T) {
+func TestOldVersionsAndUnknownSuitesAreDropped(t *testing.T) {
 	s, err := open("enabled.protocols", "TLSv1.2,TLSv1.1,TLSv1", "protocol", "SSL",
 		"cipher.suites", "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384")
 	if err != nil {

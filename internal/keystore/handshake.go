@@ -80,7 +80,7 @@ func (s *Store) Connect(ctx context.Context, conn net.Conn, host string) (*tls.C
 	return secured, nil
 }
 
-// gone tells whether the other end has closed or reset the connection.
+// gone reports whether the other end has closed or reset the connection.
 func gone(err error) bool {
 	var failed *net.OpError
 	return errors.Is(err, io.EOF) || errors.As(err, &failed) && (failed.Op == "read" || failed.Op == "write")

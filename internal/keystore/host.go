@@ -68,7 +68,7 @@ func DialTLS(config *tls.Config, dial DialFunc, timeout time.Duration) DialFunc 
 	}
 }
 
-// CommonNameMatches tells whether a certificate without alternative DNS names has a host as its common name. An IP
+// CommonNameMatches reports whether a certificate without alternative DNS names has a host as its common name. An IP
 // address never matches.
 func CommonNameMatches(c *x509.Certificate, host string) bool {
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || len(c.DNSNames) > 0 {

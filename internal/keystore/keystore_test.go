@@ -58,9 +58,9 @@ func TestKeyStoresAreToldByTheirContent(t *testing.T) {
 	ec := pem.Block{Type: "EC PRIVATE KEY", Bytes: must(x509.MarshalECPrivateKey(id.Key))}
 	old := pem.Block{Type: ec.Type, Bytes: ec.Bytes, Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}}
 	for _, test := range []struct {
-		name                           string
-		data                           []byte
-		password, keyPassword, refusal string
+		name                             string
+		data                             []byte
+		password, keyPassword, rejection string
 	}{
 		{"PEM", id.PEM(), "", "", ""},
 		{"PEM in one line", bytes.ReplaceAll(id.PEM(), []byte("\n"), []byte(" ")), "", "", ""},
@@ -83,37 +83,37 @@ func TestKeyStoresAreToldByTheirContent(t *testing.T) {
 	} {
 		s, err := open("keystore.location", certtest.Write(t.TempDir(), "store", test.data),
 			"keystore.password", test.password, "key.password", test.keyPassword)
-		if !fits(err, test.refusal) || err == nil && !s.Certificate().Equal(id.Certificate) {
+		if !fits(err, test.rejection) || err == nil && !s.Certificate().Equal(id.Certificate) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
 }
 
-func fits(err error, refusal string) bool {
-	if err == nil || refusal == "" {
-		return err == nil && refusal == ""
+func fits(err error, rejection string) bool {
+	if err == nil || rejection == "" {
+		return err == nil && rejection == ""
 	}
-	return strings.Contains(err.Error(), refusal) && !strings.Contains(err.Error(), "hush")
+	return strings.Contains(err.Error(), rejection) && !strings.Contains(err.Error(), "hush")
 }
 
 func TestTrustStoresAreToldByTheirContent(t *testing.T) {
 	ca := certtest.NewCA("ca")
 	for i, test := range []struct {
-		data              []byte
-		password, refusal string
+		data                []byte
+		password, rejection string
 	}{
 		{ca.PEM(), "", ""}, {ca.Certificate.Raw, "", ""}, {ca.PKCS12("hush"), "hush", ""}, {ca.JKS("hush"), "hush", ""},
 		{ca.JKS("hush"), "", ""}, {ca.PKCS12("hush"), "", "password is wrong or missing"},
 		{append(ca.PEM(), ca.PEM()[:99]...), "", "truncated"},
 	} {
-		if got, _, err := decodeTrusted(test.data, test.password); !fits(err, test.refusal) || err == nil && !got[0].Equal(ca.Certificate) {
+		if got, _, err := decodeTrusted(test.data, test.password); !fits(err, test.rejection) || err == nil && !got[0].Equal(ca.Certificate) {
 			t.Errorf("%d: %v", i, err)
 		}
 	}
 }
 
 func TestSettingsThatCannotHoldAreRefused(t *testing.T) {
-	for refusal, pairs := range map[string][]string{
+	for rejection, pairs := range map[string][]string{
 		"add TLSv1.2":       {"enabled.protocols", "TLSv1,TLSv1.1"},
 		"TLS1.2 is not":     {"enabled.protocols", "TLSv1.3,TLS1.2"},
 		"not TLSv2":         {"protocol", "TLSv2"},
@@ -127,7 +127,7 @@ func TestSettingsThatCannotHoldAreRefused(t *testing.T) {
 
 		"closest match is TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384": {"cipher.suites", "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
 	} {
-		if _, err := open(pairs...); !fits(err, refusal) {
+		if _, err := open(pairs...); !fits(err, rejection) {
 			t.Errorf("%v: %v", pairs, err)
 		}
 	}

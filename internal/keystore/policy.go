@@ -59,7 +59,7 @@ func (p *policy) setVersions(text string) error {
 	return nil
 }
 
-// isOldVersion tells whether Java has a version of this name that is older than TLS 1.2.
+// isOldVersion reports whether Java has a version of this name that is older than TLS 1.2.
 func isOldVersion(name string) bool {
 	return slices.Contains([]string{"SSL", "SSLv2", "SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.1"}, name)
 }

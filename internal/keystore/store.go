@@ -92,10 +92,10 @@ func (s *Store) Certificate() *x509.Certificate {
 	return nil
 }
 
-// OffersMoreSuites tells whether ssl.cipher.suites leaves out a suite of TLS 1.3, which is offered all the same.
+// OffersMoreSuites reports whether ssl.cipher.suites leaves out a suite of TLS 1.3, which is offered all the same.
 func (s *Store) OffersMoreSuites() bool { return s.policy.someOf13 }
 
-// RequiresClientCertificate tells whether ssl.client.auth is required.
+// RequiresClientCertificate reports whether ssl.client.auth is required.
 func (s *Store) RequiresClientCertificate() bool {
 	return s.policy.clientAuth == tls.RequireAndVerifyClientCert
 }
@@ -112,7 +112,7 @@ func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	return "User:" + name, nil
 }
 
-// TrustsClient tells whether the CA of a client that has shaken hands is still in the trust store.
+// TrustsClient reports whether the CA of a client that has shaken hands is still in the trust store.
 func (s *Store) TrustsClient(state tls.ConnectionState) error {
 	return s.current.Load().trusted.stillHolds(state)
 }

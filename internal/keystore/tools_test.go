@@ -65,7 +65,7 @@ func trustedBy(s *Store) string {
 
 const exportPKCS12 = "openssl pkcs12 -export -inkey key.pem -in n.pem -certfile ca.pem -name n -out n.p12 "
 
-func TestF168EncryptedPEMKeysOfOpenSSL(t *testing.T) {
+func TestEncryptedPEMKeysOfOpenSSL(t *testing.T) {
 	w := newWorkshop(t)
 	const legacy = " -provider legacy -provider default"
 	for _, how := range []string{
@@ -76,9 +76,9 @@ func TestF168EncryptedPEMKeysOfOpenSSL(t *testing.T) {
 	} {
 		w.run("openssl " + how + " -in key.pem -passout pass:hush-ä -out encrypted.pem")
 		for _, key := range []string{w.read("encrypted.pem"), strings.ReplaceAll(w.read("encrypted.pem"), "\n", "")} {
-			for password, refusal := range map[string]string{"hush-ä": "", "hush": "ssl.key.password does not decrypt it"} {
+			for password, rejection := range map[string]string{"hush-ä": "", "hush": "ssl.key.password does not decrypt it"} {
 				_, err := open("keystore.key", key, "keystore.certificate.chain", w.read("n.pem"), "key.password", password)
-				if !fits(err, refusal) {
+				if !fits(err, rejection) {
 					t.Errorf("%s with %s: %v", how, password, err)
 				}
 			}
@@ -90,7 +90,7 @@ func TestF168EncryptedPEMKeysOfOpenSSL(t *testing.T) {
 	}
 }
 
-func TestF168PKCS12OfOpenSSL(t *testing.T) {
+func TestPKCS12OfOpenSSL(t *testing.T) {
 	w := newWorkshop(t)
 	for _, how := range []string{
 		"", "-nomac", "-nomac -certpbe aes-256-cbc", "-macalg sha384", "-macalg sha224", "-macalg sha512-256", "-legacy",
@@ -109,7 +109,7 @@ func TestF168PKCS12OfOpenSSL(t *testing.T) {
 	}
 }
 
-func TestF168OneStoreHasKeyAndCAs(t *testing.T) {
+func TestOneStoreHasKeyAndCAs(t *testing.T) {
 	w := newWorkshop(t)
 	both := func(name, password, want string) {
 		t.Helper()
@@ -138,7 +138,7 @@ func TestF168OneStoreHasKeyAndCAs(t *testing.T) {
 	}
 }
 
-func TestF168UnusualCAsDoNotSpoilATrustStore(t *testing.T) {
+func TestUnusualCAsDoNotSpoilATrustStore(t *testing.T) {
 	w := newWorkshop(t)
 	w.newCA("negative", "prime256v1", "-5")
 	w.newCA("brainpool", "brainpoolP256r1", "1")

@@ -36,8 +36,8 @@ func (t *trust) verify(sent []*x509.Certificate, usage x509.ExtKeyUsage, at time
 	return chains, nil
 }
 
-// stillHolds tells whether a CA vouches for the other end of an open connection. That its certificate has expired since
-// the handshake does not count.
+// stillHolds reports whether a CA vouches for the other end of an open connection. That its certificate has expired
+// since the handshake does not count.
 func (t *trust) stillHolds(state tls.ConnectionState) error {
 	if t == nil || len(state.PeerCertificates) == 0 {
 		return nil

@@ -78,7 +78,7 @@ func (b *Bytes) Spend(ctx context.Context, bytes int64) (waited time.Duration, e
 	}
 }
 
-// Owed tells whether something that was spent is not paid for yet.
+// Owed reports whether something that was spent is not paid for yet.
 func (b *Bytes) Owed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -104,7 +104,7 @@ func (m *Pool) grant() {
 	}
 }
 
-// Contended tells whether somebody waits.
+// Contended reports whether somebody waits.
 func (m *Pool) Contended() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -66,7 +66,7 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// end ends the accepting. It gives the connections that were not accepted, and tells whether it had ended before.
+// end ends the accepting. It gives the connections that were not accepted, and reports whether it had ended before.
 func (l *listener) end() (refused []*conn, again bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

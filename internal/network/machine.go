@@ -18,7 +18,7 @@ const (
 	silence = 10 * keepAlive
 )
 
-// lives tells whether the program that has a view of the network still runs. Called with mu held.
+// lives reports whether the program that has a view of the network still runs. Called with mu held.
 func (m *Memory) lives(h *host) bool { return m.machines[h.name].life == h.life }
 
 // Kill ends the programs on a host, as kill -9 does: its listeners are gone, and the other ends of its connections see
@@ -64,7 +64,7 @@ func (m *Memory) end(host string, off bool) {
 	m.tellDiallers()
 }
 
-// end ends the sides that are on a host, and tells whether both are closed now.
+// end ends the sides that are on a host, and reports whether both are closed now.
 func (p *pipe) end(host string, silently bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

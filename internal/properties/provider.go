@@ -66,7 +66,8 @@ func (p *Providers) Resolve(text string) (resolved string, pieces []string, err 
 	return resolved, pieces, err
 }
 
-// CheckDeclared tells whether a text has a reference that Resolve leaves as it is. In a password that is hardly meant.
+// CheckDeclared reports whether a text has a reference that Resolve leaves as it is. In a password that is hardly
+// meant.
 func (p *Providers) CheckDeclared(text string) (err error) {
 	replace(text, func(r reference) (string, bool) {
 		if !p.declared(r.name) {

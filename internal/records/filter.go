@@ -34,7 +34,7 @@ func ParseHeaderFilter(text string) (HeaderFilter, error) {
 	return filter, err
 }
 
-// Matches tells whether the filter selects a record. A null key or value matches no pattern.
+// Matches reports whether the filter selects a record. A null key or value matches no pattern.
 func (f *Filter) Matches(record *kgo.Record) bool {
 	if f.Key != nil && (record.Key == nil || !f.Key.Match(record.Key)) {
 		return false

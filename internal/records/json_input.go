@@ -229,7 +229,7 @@ func (i *inputJSON) record() (*kgo.Record, error) {
 	return record, nil
 }
 
-// isNull tells whether a field is missing or null.
+// isNull reports whether a field is missing or null.
 func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
 
 // timestampOf reads Unix milliseconds as a number, or a time as text; zero where there is none.

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// same tells whether two records have the same content, null and empty told apart.
+// same reports whether two records have the same content, null and empty told apart.
 func same(a, b *kgo.Record) string {
 	type content struct {
 		Partition  int32

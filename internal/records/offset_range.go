@@ -10,29 +10,29 @@ import (
 
 // OffsetRange says where to begin reading in each partition, and where to stop.
 type OffsetRange struct {
-	From    Border
-	To      Border
+	From    Bound
+	To      Bound
 	Bounded bool // an end was asked for
 }
 
-// Border is one side of a range, before the partition's offsets are known.
-type Border struct {
-	Kind  BorderKind
+// Bound is one side of a range, before the partition's offsets are known.
+type Bound struct {
+	Kind  BoundKind
 	Value int64 // an offset, a number of records, or Unix milliseconds
 }
 
-// BorderKind says what a border's value counts.
-type BorderKind int
+// BoundKind says what a bound's value counts.
+type BoundKind int
 
-// The kinds of borders.
+// The kinds of bounds.
 const (
-	AtStart     BorderKind = iota // the log start offset
-	AtEnd                         // the end at the time of the request
-	AtOffset                      // value is an offset
-	AfterStart                    // value records after the log start offset
-	BeforeEnd                     // value records before the end
-	AfterFrom                     // value records after where the range begins: only as the range's end
-	AtTimestamp                   // the first record at or after the Unix milliseconds in value
+	AtStart     BoundKind = iota // the log start offset
+	AtEnd                        // the end at the time of the request
+	AtOffset                     // value is an offset
+	AfterStart                   // value records after the log start offset
+	BeforeEnd                    // value records before the end
+	AfterFrom                    // value records after where the range begins: only as the range's end
+	AtTimestamp                  // the first record at or after the Unix milliseconds in value
 )
 
 // OffsetRangeHelp describes to a user what ParseOffsetRange reads.
@@ -61,15 +61,15 @@ func parseNumberRange(text string) (OffsetRange, error) {
 		return OffsetRange{}, errors.New("it is empty: try start, end, 47, -10 or 5:10")
 	}
 	from, to, _ := strings.Cut(text, ":")
-	parsed := OffsetRange{From: Border{Kind: AtStart}, To: Border{Kind: AtEnd}, Bounded: to != ""}
+	parsed := OffsetRange{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}, Bounded: to != ""}
 	var err error
 	if from != "" {
-		if parsed.From, err = parseNumberBorder(from, AfterStart); err != nil {
+		if parsed.From, err = parseNumberBound(from, AfterStart); err != nil {
 			return parsed, err
 		}
 	}
 	if to != "" {
-		if parsed.To, err = parseNumberBorder(to, AfterFrom); err != nil {
+		if parsed.To, err = parseNumberBound(to, AfterFrom); err != nil {
 			return parsed, err
 		}
 	}
@@ -79,13 +79,13 @@ func parseNumberRange(text string) (OffsetRange, error) {
 	return parsed, nil
 }
 
-// parseNumberBorder reads one side; plus says what +N means there.
-func parseNumberBorder(text string, plus BorderKind) (Border, error) {
+// parseNumberBound reads one side; plus says what +N means there.
+func parseNumberBound(text string, plus BoundKind) (Bound, error) {
 	switch text {
 	case "start", "oldest", "earliest", "beginning":
-		return Border{Kind: AtStart}, nil
+		return Bound{Kind: AtStart}, nil
 	case "end", "newest", "latest":
-		return Border{Kind: AtEnd}, nil
+		return Bound{Kind: AtEnd}, nil
 	}
 	kind, digits := AtOffset, text
 	switch text[0] {
@@ -96,9 +96,9 @@ func parseNumberBorder(text string, plus BorderKind) (Border, error) {
 	}
 	n, err := strconv.ParseUint(digits, 10, 63)
 	if err != nil {
-		return Border{}, fmt.Errorf("%q is not start, end, a number, +N or -N (timestamps start with @)", text)
+		return Bound{}, fmt.Errorf("%q is not start, end, a number, +N or -N (timestamps start with @)", text)
 	}
-	return Border{Kind: kind, Value: int64(n)}, nil
+	return Bound{Kind: kind, Value: int64(n)}, nil
 }
 
 // Span is the offsets of one partition that a range means: [Start, End).
@@ -107,14 +107,14 @@ type Span struct {
 	Note       string // says which part of the request the partition does not have, or is probably a mistake
 }
 
-// PartitionBorders are the offsets that a partition has, and the offsets of the range's times in it.
-type PartitionBorders struct {
+// PartitionBounds are the offsets that a partition has, and the offsets of the range's times in it.
+type PartitionBounds struct {
 	LogStart, End    int64
 	FromTime, ToTime int64 // offsets of the first record at or after the range's times, where it has any
 }
 
 // Resolve turns the range into offsets of one partition. It cuts off the part outside the log, and notes that.
-func (r OffsetRange) Resolve(b PartitionBorders) Span {
+func (r OffsetRange) Resolve(b PartitionBounds) Span {
 	start := r.From.resolve(b, b.LogStart, b.FromTime)
 	end := r.To.resolve(b, start, b.ToTime)
 	resolved := Span{Start: min(max(start, b.LogStart), b.End), End: min(max(end, b.LogStart), b.End)}
@@ -137,15 +137,15 @@ func (r OffsetRange) Resolve(b PartitionBorders) Span {
 	return resolved
 }
 
-// expired tells whether the range ends before the log start, which has moved on.
-func (r OffsetRange) expired(b PartitionBorders, end int64) bool {
+// expired reports whether the range ends before the log start, which has moved on.
+func (r OffsetRange) expired(b PartitionBounds, end int64) bool {
 	return b.LogStart > 0 && end <= b.LogStart && (r.To.Kind == AtOffset || r.To.Kind == AtTimestamp)
 }
 
-// Beyond returns the offsets [from, to) that the range has in the rest of a log: borders are those of its beginning, in
+// Beyond returns the offsets [from, to) that the range has in the rest of a log: bounds are those of its beginning, in
 // which the range begins at start, and the rest ends at logEnd.
-func (r OffsetRange) Beyond(borders PartitionBorders, start, logEnd int64) (from, to int64) {
-	from, to = borders.End, min(r.To.resolve(borders, start, borders.ToTime), logEnd)
+func (r OffsetRange) Beyond(bounds PartitionBounds, start, logEnd int64) (from, to int64) {
+	from, to = bounds.End, min(r.To.resolve(bounds, start, bounds.ToTime), logEnd)
 	switch r.From.Kind {
 	case AtEnd:
 		return from, from
@@ -153,14 +153,14 @@ func (r OffsetRange) Beyond(borders PartitionBorders, start, logEnd int64) (from
 		from = max(from, r.From.Value)
 	}
 	// No record of the beginning is as young as the time, so the rest may have records of the range, too.
-	if r.To.Kind == AtEnd || r.To.Kind == AtTimestamp && to == borders.End {
+	if r.To.Kind == AtEnd || r.To.Kind == AtTimestamp && to == bounds.End {
 		to = logEnd
 	}
 	return from, to
 }
 
 // resolve returns the offset of one side; from is where the range begins, timed the offset of this side's time.
-func (b Border) resolve(p PartitionBorders, from, timed int64) int64 {
+func (b Bound) resolve(p PartitionBounds, from, timed int64) int64 {
 	switch b.Kind {
 	case AtStart:
 		return p.LogStart
@@ -192,5 +192,5 @@ func Shifted(offset, by int64) OffsetRange {
 	if by > 0 {
 		from = addSaturating(offset, by)
 	}
-	return OffsetRange{From: Border{Kind: AtOffset, Value: from}, To: Border{Kind: AtEnd}}
+	return OffsetRange{From: Bound{Kind: AtOffset, Value: from}, To: Bound{Kind: AtEnd}}
 }

@@ -22,12 +22,12 @@ func at(text string) int64 {
 }
 
 func TestOffsetRanges(t *testing.T) {
-	start, end := Border{Kind: AtStart}, Border{Kind: AtEnd}
-	offset := func(n int64) Border { return Border{Kind: AtOffset, Value: n} }
-	moment := func(ms int64) Border { return Border{Kind: AtTimestamp, Value: ms} }
+	start, end := Bound{Kind: AtStart}, Bound{Kind: AtEnd}
+	offset := func(n int64) Bound { return Bound{Kind: AtOffset, Value: n} }
+	moment := func(ms int64) Bound { return Bound{Kind: AtTimestamp, Value: ms} }
 	for _, test := range []struct {
 		text     string
-		from, to Border
+		from, to Bound
 		bounded  bool
 	}{
 		{"start", start, end, false},
@@ -37,16 +37,16 @@ func TestOffsetRanges(t *testing.T) {
 		{"47", offset(47), end, false},
 		{"0", offset(0), end, false},
 		{"9223372036854775807", offset(math.MaxInt64), end, false},
-		{"+2", Border{Kind: AfterStart, Value: 2}, end, false},
-		{"-3", Border{Kind: BeforeEnd, Value: 3}, end, false},
+		{"+2", Bound{Kind: AfterStart, Value: 2}, end, false},
+		{"-3", Bound{Kind: BeforeEnd, Value: 3}, end, false},
 		{":", start, end, false},
 		{":end", start, end, true},
 		{":10", start, offset(10), true},
 		{"5:", offset(5), end, false},
 		{"5:10", offset(5), offset(10), true},
 		{"5:5", offset(5), offset(5), true},
-		{"5:+10", offset(5), Border{Kind: AfterFrom, Value: 10}, true},
-		{"-10:-3", Border{Kind: BeforeEnd, Value: 10}, Border{Kind: BeforeEnd, Value: 3}, true},
+		{"5:+10", offset(5), Bound{Kind: AfterFrom, Value: 10}, true},
+		{"-10:-3", Bound{Kind: BeforeEnd, Value: 10}, Bound{Kind: BeforeEnd, Value: 3}, true},
 		{"start:end", start, end, true},
 		{"@1357035300000", moment(1357035300000), end, false},
 		{"@0", moment(0), end, false},
@@ -103,9 +103,9 @@ func TestWrongOffsetRangesSayWhatIsWrong(t *testing.T) {
 
 // TestCL09RangesAreExactOnEmptyAndFullTopics: a range becomes exactly the offsets that it names, never more.
 func TestCL09RangesAreExactOnEmptyAndFullTopics(t *testing.T) {
-	full := PartitionBorders{LogStart: 0, End: 20, FromTime: 8, ToTime: 15}
-	trimmed := PartitionBorders{LogStart: 12, End: 20, FromTime: 14, ToTime: 15}
-	empty := PartitionBorders{LogStart: 7, End: 7, FromTime: 7, ToTime: 7}
+	full := PartitionBounds{LogStart: 0, End: 20, FromTime: 8, ToTime: 15}
+	trimmed := PartitionBounds{LogStart: 12, End: 20, FromTime: 14, ToTime: 15}
+	empty := PartitionBounds{LogStart: 7, End: 7, FromTime: 7, ToTime: 7}
 	for _, test := range []struct {
 		text                 string
 		full, trimmed, empty string
@@ -131,11 +131,11 @@ func TestCL09RangesAreExactOnEmptyAndFullTopics(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, log := range []struct {
-			name    string
-			borders PartitionBorders
-			want    string
+			name   string
+			bounds PartitionBounds
+			want   string
 		}{{"full", full, test.full}, {"trimmed", trimmed, test.trimmed}, {"empty", empty, test.empty}} {
-			got := parsed.Resolve(log.borders)
+			got := parsed.Resolve(log.bounds)
 			if span := fmt.Sprintf("%d-%d", got.Start, got.End); span != log.want {
 				t.Errorf("%s of the %s log is %s, want %s", test.text, log.name, span, log.want)
 			}
@@ -165,25 +165,25 @@ func TestAnOffsetThatIsNotThereIsSaid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := parsed.Resolve(PartitionBorders{LogStart: 12, End: 20, FromTime: 12, ToTime: 12}).Note; got != test.want {
+		if got := parsed.Resolve(PartitionBounds{LogStart: 12, End: 20, FromTime: 12, ToTime: 12}).Note; got != test.want {
 			t.Errorf("-o %s notes %q, want %q", test.text, got, test.want)
 		}
 	}
 }
 
 func TestAResolvedSpanLiesWithinItsLog(t *testing.T) {
-	side := rapid.Custom(func(t *rapid.T) Border {
-		return Border{Kind: BorderKind(rapid.IntRange(int(AtStart), int(AtTimestamp)).Draw(t, "kind")),
+	side := rapid.Custom(func(t *rapid.T) Bound {
+		return Bound{Kind: BoundKind(rapid.IntRange(int(AtStart), int(AtTimestamp)).Draw(t, "kind")),
 			Value: rapid.Int64Range(0, math.MaxInt64).Draw(t, "value")}
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		logStart := rapid.Int64Range(0, math.MaxInt64).Draw(t, "logStart")
-		borders := PartitionBorders{LogStart: logStart, End: rapid.Int64Range(logStart, math.MaxInt64).Draw(t, "end")}
-		borders.FromTime = rapid.Int64Range(logStart, borders.End).Draw(t, "fromTime")
-		borders.ToTime = rapid.Int64Range(logStart, borders.End).Draw(t, "toTime")
-		got := OffsetRange{From: side.Draw(t, "from"), To: side.Draw(t, "to")}.Resolve(borders)
-		if got.Start < borders.LogStart || got.End > borders.End || got.Start > got.End {
-			t.Fatalf("%+v is not within %+v", got, borders)
+		bounds := PartitionBounds{LogStart: logStart, End: rapid.Int64Range(logStart, math.MaxInt64).Draw(t, "end")}
+		bounds.FromTime = rapid.Int64Range(logStart, bounds.End).Draw(t, "fromTime")
+		bounds.ToTime = rapid.Int64Range(logStart, bounds.End).Draw(t, "toTime")
+		got := OffsetRange{From: side.Draw(t, "from"), To: side.Draw(t, "to")}.Resolve(bounds)
+		if got.Start < bounds.LogStart || got.End > bounds.End || got.Start > got.End {
+			t.Fatalf("%+v is not within %+v", got, bounds)
 		}
 	})
 }
@@ -192,7 +192,7 @@ func TestTimesThatLookLikeSecondsAreNoted(t *testing.T) {
 	const note = "timestamps are in milliseconds, so 1700000000 is 1970-01-20; for 2023-11-14T22:13:20Z use 1700000000000"
 	for text, want := range map[string]string{"@1700000000": note, "@0:1700000000": note, "@1700000000000": "", "@0": ""} {
 		parsed, err := ParseOffsetRange(text, time.Time{})
-		if got := parsed.Resolve(PartitionBorders{End: 20}).Note; err != nil || got != want {
+		if got := parsed.Resolve(PartitionBounds{End: 20}).Note; err != nil || got != want {
 			t.Errorf("-o %s notes %q, %v; want %q", text, got, err, want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // PartitionChoice is arguments of the form TOPIC or TOPIC:PARTITION,…; no partitions means all.
 type PartitionChoice map[string][]int32
 
-// Has tells whether a partition was chosen. An empty choice is everything.
+// Has reports whether a partition was chosen. An empty choice is everything.
 func (c PartitionChoice) Has(topic string, partition int32) bool {
 	partitions, ok := c[topic]
 	return len(c) == 0 || ok && (partitions == nil || slices.Contains(partitions, partition))

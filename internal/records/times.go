@@ -23,15 +23,15 @@ func parseTimeRange(text string, now time.Time) (OffsetRange, error) {
 	if from == "" && !isRange {
 		return OffsetRange{}, errors.New("a time is missing after @")
 	}
-	parsed := OffsetRange{From: Border{Kind: AtStart}, To: Border{Kind: AtEnd}, Bounded: rest != ""}
+	parsed := OffsetRange{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}, Bounded: rest != ""}
 	var err error
 	if from != "" {
-		if parsed.From, err = parseTimeBorder(from, now, nil); err != nil {
+		if parsed.From, err = parseTimeBound(from, now, nil); err != nil {
 			return parsed, err
 		}
 	}
 	if rest != "" {
-		if parsed.To, err = parseTimeBorder(rest, now, &parsed.From); err != nil {
+		if parsed.To, err = parseTimeBound(rest, now, &parsed.From); err != nil {
 			return parsed, err
 		}
 	}
@@ -41,36 +41,36 @@ func parseTimeRange(text string, now time.Time) (OffsetRange, error) {
 	return parsed, nil
 }
 
-// parseTimeBorder reads one side of a range of times; from is set when it is the range's end.
-func parseTimeBorder(text string, now time.Time, from *Border) (Border, error) {
+// parseTimeBound reads one side of a range of times; from is set when it is the range's end.
+func parseTimeBound(text string, now time.Time, from *Bound) (Bound, error) {
 	switch text {
 	case "start":
-		return Border{Kind: AtStart}, nil
+		return Bound{Kind: AtStart}, nil
 	case "end":
-		return Border{Kind: AtEnd}, nil
+		return Bound{Kind: AtEnd}, nil
 	case "now":
-		return Border{Kind: AtTimestamp, Value: now.UnixMilli()}, nil
+		return Bound{Kind: AtTimestamp, Value: now.UnixMilli()}, nil
 	}
 	if ago, ok := strings.CutPrefix(text, "-"); ok {
 		duration, err := parseDuration(ago)
 		if err != nil {
-			return Border{}, err
+			return Bound{}, err
 		}
-		return Border{Kind: AtTimestamp, Value: now.Add(-duration).UnixMilli()}, nil
+		return Bound{Kind: AtTimestamp, Value: now.Add(-duration).UnixMilli()}, nil
 	}
 	if moment, err := ParseMoment(text); err == nil {
-		return Border{Kind: AtTimestamp, Value: moment.UnixMilli()}, nil
+		return Bound{Kind: AtTimestamp, Value: moment.UnixMilli()}, nil
 	}
 	duration, err := parseDuration(strings.TrimPrefix(text, "+"))
 	switch {
 	case err != nil:
-		return Border{}, fmt.Errorf("%q is not a time: try 1357035300000, 2013-01-31, 2013-01-31T10:00:00Z or -2h", text)
+		return Bound{}, fmt.Errorf("%q is not a time: try 1357035300000, 2013-01-31, 2013-01-31T10:00:00Z or -2h", text)
 	case from == nil:
-		return Border{}, fmt.Errorf("%q is not a time: -%s means that long ago", text, strings.TrimPrefix(text, "+"))
+		return Bound{}, fmt.Errorf("%q is not a time: -%s means that long ago", text, strings.TrimPrefix(text, "+"))
 	case from.Kind != AtTimestamp:
-		return Border{}, fmt.Errorf("%q is relative to the start of the range, which must then be a time", text)
+		return Bound{}, fmt.Errorf("%q is relative to the start of the range, which must then be a time", text)
 	}
-	return Border{Kind: AtTimestamp, Value: from.Value + duration.Milliseconds()}, nil
+	return Bound{Kind: AtTimestamp, Value: from.Value + duration.Milliseconds()}, nil
 }
 
 // ParseMoment reads a fixed time: Unix milliseconds, a date (its first moment, UTC) or RFC 3339, also with a zone

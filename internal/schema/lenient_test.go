@@ -29,7 +29,7 @@ func avroRecord(fields string) string {
 
 const proto3 = `syntax = "proto3"; package shop; `
 
-func TestF174ProtobufAsTheRegistryStoresIt(t *testing.T) {
+func TestProtobufAsTheRegistryStoresIt(t *testing.T) {
 	const tag = "\x00\x0a\x05\x0a\x01k\x10\x07"
 	entry := func(fields string) string {
 		return proto3 + `message M { repeated .shop.M.TagsEntry tags = 1; message TagsEntry { option map_entry = true; ` + fields + ` } }`
@@ -68,7 +68,7 @@ func TestF174ProtobufAsTheRegistryStoresIt(t *testing.T) {
 	}
 }
 
-func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
+func TestAvroAsTheRegistryStoresIt(t *testing.T) {
 	referred := []format.Reference{{Name: "a", Text: `{"type":"enum","name":"E","namespace":"my-shop","symbols":["in-stock"],"default":"none"}`}}
 	for _, c := range []decoding{
 		{
@@ -94,7 +94,7 @@ func TestF174AvroAsTheRegistryStoresIt(t *testing.T) {
 	}
 }
 
-func TestF175MessageIndexesCountDeclaredMessages(t *testing.T) {
+func TestMessageIndexesCountDeclaredMessages(t *testing.T) {
 	const inner = ` message Inner { string name = 1; } }`
 	for _, c := range []decoding{
 		{"after a map", proto3 + `message M { map<string, int32> tags = 1;` + inner, "\x04\x00\x00\x0a\x01x", `{"name":"x"}`},
@@ -113,7 +113,7 @@ func TestF175MessageIndexesCountDeclaredMessages(t *testing.T) {
 	}
 }
 
-func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
+func TestAvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 	const decimal = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`
 	referred := []format.Reference{{Name: "a", Text: `{"type":"fixed","name":"Price","namespace":"shop","size":2,"logicalType":"decimal","precision":4,"scale":3}`}}
 	for _, c := range []decoding{
@@ -158,7 +158,7 @@ func TestF175AvroLogicalTypesAreShownAsTheirValues(t *testing.T) {
 }
 
 // The data is cut off at its end, so the error shows whether decoding stopped before it had expanded all of it.
-func TestF175AvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
+func TestAvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
 	const tooLarge = "too large as JSON"
 	array := func(items string) string { return `{"type":"array","items":` + items + `}` }
 	nested := `{"type":"record","name":"R0","fields":[]}`
@@ -177,7 +177,7 @@ func TestF175AvroDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
 	}
 }
 
-func TestF175ProtobufDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
+func TestProtobufDecodingStopsWhereAValueExpandsTooMuch(t *testing.T) {
 	long := strings.Repeat("n", 900)
 	fields := func(kind, name string) (text string) {
 		for i := range 12 {

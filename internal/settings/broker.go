@@ -153,7 +153,7 @@ func familySetting(name string) (Setting, bool) {
 		s.Doc = "Only TLS settings, SASL settings and connection limits have an effect per listener."
 		if strings.Contains(name, ".ssl.") || strings.Contains(name, ".sasl.") ||
 			strings.HasSuffix(name, ".principal.builder.class") {
-			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, refusedDoc, Password, true
+			s.Effect, s.Doc, s.Type, s.Sensitive = Refused, rejectedDoc, Password, true
 		}
 	default:
 		return Setting{}, false
@@ -193,7 +193,7 @@ func internalBrokerSettings() []string {
 	}
 }
 
-// CheckBrokerChange tells whether a broker setting may get a value at run time; nil takes an earlier one back, which
+// CheckBrokerChange reports whether a broker setting may get a value at run time; nil takes an earlier one back, which
 // is always allowed: of what cannot be set there is nothing to take. Its error carries INVALID_REQUEST, as Kafka's
 // does. What does nothing here may change too, as it may stand in a file. everywhere: the value is one for all brokers.
 func CheckBrokerChange(name string, value *string, everywhere bool) error {
@@ -203,31 +203,31 @@ func CheckBrokerChange(name string, value *string, everywhere bool) error {
 	setting, ok := LookupBroker(name)
 	switch {
 	case !ok:
-		return refused("unknown broker setting %s%s", name, suggestion(Nearest(name)))
+		return rejected("unknown broker setting %s%s", name, suggestion(Nearest(name)))
 	case setting.Effect == Removed:
-		return refused("%s is not a setting of Kafka 4.4: %s", name, setting.Doc)
+		return rejected("%s is not a setting of Kafka 4.4: %s", name, setting.Doc)
 	case setting.Effect == Acts && strings.HasSuffix(name, "store.location"):
-		return refused("%s cannot be changed at run time: replace the file, which the node reloads automatically",
+		return rejected("%s cannot be changed at run time: replace the file, which the node reloads automatically",
 			name)
 	case setting.ReadOnly:
-		return refused("%s cannot be changed at run time: set it in the node's configuration and restart", name)
+		return rejected("%s cannot be changed at run time: set it in the node's configuration and restart", name)
 	}
 	if err := setting.ValidateBroker(*value); err != nil {
-		return refused("%w", err)
+		return rejected("%w", err)
 	}
 	if nearest := NearestRunning(name, *value); nearest != *value {
-		return refused("invalid value %q for %s: must be at least %s at run time", *value, name, nearest)
+		return rejected("invalid value %q for %s: must be at least %s at run time", *value, name, nearest)
 	}
 	if everywhere && setting.Update == PerBroker {
-		return refused("%s can be set only per broker, not cluster-wide", name)
+		return rejected("%s can be set only per broker, not cluster-wide", name)
 	}
 	if !everywhere && OfTheCluster(name) {
-		return refused("%s can be set only cluster-wide, not per broker", name)
+		return rejected("%s can be set only cluster-wide, not per broker", name)
 	}
 	return nil
 }
 
-// CheckBrokerDefaults tells whether the defaults of topics fit each other as a change would leave them. Its error
+// CheckBrokerDefaults reports whether the defaults of topics fit each other as a change would leave them. Its error
 // carries INVALID_REQUEST, as Kafka's does.
 func CheckBrokerDefaults(broker BrokerLookup) error {
 	next, err := ResolveTopic(nil, broker)
@@ -235,7 +235,7 @@ func CheckBrokerDefaults(broker BrokerLookup) error {
 		err = checkLocalRetention(next)
 	}
 	if err != nil {
-		return refused("topic defaults: %v", err)
+		return rejected("topic defaults: %v", err)
 	}
 	return nil
 }

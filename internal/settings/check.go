@@ -26,7 +26,7 @@ func (s Setting) Validate(value string) error {
 	return fmt.Errorf("invalid value %s for %s: %w%s", shown, s.Name, err, WithoutQuotes(value))
 }
 
-// InQuotes tells whether a value has quotes around it, which a shell takes away and nobody else does.
+// InQuotes reports whether a value has quotes around it, which a shell takes away and nobody else does.
 func InQuotes(value string) bool {
 	value = strings.TrimSpace(value)
 	return len(value) > 1 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0]

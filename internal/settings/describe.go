@@ -47,7 +47,7 @@ type BrokerLayers struct {
 	// not empty replaces the default of the table, for defaults that depend on other settings. Nil is a node on which
 	// nothing is set.
 	Static BrokerLookup
-	// Hidden tells whether a value of Static came from a config provider, and is not shown. Nil hides none.
+	// Hidden reports whether a value of Static came from a config provider, and is not shown. Nil hides none.
 	Hidden func(name string) bool
 }
 

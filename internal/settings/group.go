@@ -37,8 +37,8 @@ func brokerValue(name string, broker BrokerLookup) string {
 	return value
 }
 
-// CheckGroup tells whether a group may have these settings. Its error names the setting, the value and what is allowed,
-// and carries INVALID_CONFIG.
+// CheckGroup reports whether a group may have these settings. Its error names the setting, the value and what is
+// allowed, and carries INVALID_CONFIG.
 func CheckGroup(overrides map[string]string, broker BrokerLookup) error {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		setting, ok := groupIndex.lookup(name)
@@ -94,8 +94,8 @@ func checkGroupBounds(row groupRow, value string, broker BrokerLookup) error {
 	return nil
 }
 
-// CheckBrokerGroups tells whether the broker's own settings of groups lie within its bounds for those of single groups.
-// Its error carries INVALID_REQUEST.
+// CheckBrokerGroups reports whether the broker's own settings of groups lie within its bounds for those of single
+// groups. Its error carries INVALID_REQUEST.
 func CheckBrokerGroups(broker BrokerLookup) error {
 	for _, kind := range []string{"consumer", "share", "streams"} {
 		for _, name := range []string{".heartbeat.interval.ms", ".session.timeout.ms", ".assignment.interval.ms"} {
@@ -107,7 +107,7 @@ func CheckBrokerGroups(broker BrokerLookup) error {
 		timeout, _ := ParseInt(brokerValue(session, broker))
 		interval, _ := ParseInt(brokerValue(heartbeat, broker))
 		if interval >= timeout {
-			return refused("%s (%d) must be less than %s (%d)", heartbeat, interval, session, timeout)
+			return rejected("%s (%d) must be less than %s (%d)", heartbeat, interval, session, timeout)
 		}
 	}
 	return nil
@@ -121,11 +121,11 @@ func checkWithinBounds(row groupRow, broker BrokerLookup) error {
 	value, low, high := number(row.synonym), number(row.min), number(row.max)
 	switch {
 	case high < low:
-		return refused("%s (%d) must be at least %s (%d)", row.max, high, row.min, low)
+		return rejected("%s (%d) must be at least %s (%d)", row.max, high, row.min, low)
 	case value < low:
-		return refused("%s (%d) must be at least %s (%d)", row.synonym, value, row.min, low)
+		return rejected("%s (%d) must be at least %s (%d)", row.synonym, value, row.min, low)
 	case value > high:
-		return refused("%s (%d) must be at most %s (%d)", row.synonym, value, row.max, high)
+		return rejected("%s (%d) must be at most %s (%d)", row.synonym, value, row.max, high)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ const (
 	ReassignNote    = "firn.reassign.note"
 )
 
-// OfTheCluster tells whether a setting can only be altered at run time, and for all brokers.
+// OfTheCluster reports whether a setting can only be altered at run time, and for all brokers.
 func OfTheCluster(name string) bool { return name == CordonedBrokers || name == ReassignNote }
 
 // rebalanceRows are the settings of moving partitions.

@@ -47,7 +47,7 @@ func (l BrokerLayers) Restates(name, value string) bool {
 	return !l.hides(name) && Canonical(setting.Type, value) == Canonical(setting.Type, current)
 }
 
-// Reachable tells whether a broker with these limits lets a client in that could change them: leastConnections of one
+// Reachable reports whether a broker with these limits lets a client in that could change them: leastConnections of one
 // address.
 func Reachable(perAddress int, overrides map[string]int) bool {
 	enough := func(connections int) bool { return connections >= leastConnections }
@@ -57,7 +57,7 @@ func Reachable(perAddress int, overrides map[string]int) bool {
 // ReachablePerAddress is the lowest limit of each address that is Reachable without overrides.
 const ReachablePerAddress = leastConnections
 
-// CheckBrokerEffect tells whether a broker goes on serving, and can be told otherwise, once a setting is altered: set
+// CheckBrokerEffect reports whether a broker goes on serving, and can be told otherwise, once a setting is altered: set
 // to a value, or taken back. Before and after are the broker's settings. Its error carries INVALID_REQUEST, as Kafka's
 // does.
 func CheckBrokerEffect(name string, set bool, before, after BrokerLookup) error {
@@ -79,7 +79,7 @@ func checkReachable(after BrokerLookup) error {
 	if Reachable(int(limit), overrides) {
 		return nil
 	}
-	return refused("max.connections.per.ip=%d would lock out every client, including the one that could undo it: allow "+
+	return rejected("max.connections.per.ip=%d would lock out every client, including the one that could undo it: allow "+
 		"at least %d, here or for some address in max.connections.per.ip.overrides", limit,
 		leastConnections)
 }
@@ -90,7 +90,7 @@ func checkPool(name string, before, after BrokerLookup) error {
 	today, _ := ParseInt(brokerValue(name, before))
 	next, _ := ParseInt(brokerValue(name, after))
 	if low, high := int64(today)/2, int64(today)*2; today > 0 && (int64(next) < low || int64(next) > high) {
-		return refused("invalid value %d for %s: at run time it can at most be halved or doubled from %d, so %d to %d; "+
+		return rejected("invalid value %d for %s: at run time it can at most be halved or doubled from %d, so %d to %d; "+
 			"change it in steps, or set it in the node's configuration and restart", next, name, today,
 			max(low, 1), high)
 	}

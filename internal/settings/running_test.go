@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// TestF2AChangeLeavesTheBrokerReachable: what is set together must let some client in, and pools change in steps.
-func TestF2AChangeLeavesTheBrokerReachable(t *testing.T) {
+// TestAChangeLeavesTheBrokerReachable: what is set together must let some client in, and pools change in steps.
+func TestAChangeLeavesTheBrokerReachable(t *testing.T) {
 	const (
 		perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
 		readers          = "remote.log.reader.threads"

@@ -12,7 +12,7 @@ const (
 	FileSuffix = ".file"
 )
 
-// PerListener tells whether each listener can have a value of its own for a setting.
+// PerListener reports whether each listener can have a value of its own for a setting.
 func PerListener(name string) bool {
 	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
 		name == "connections.max.reauth.ms" || name == "principal.builder.class"
@@ -58,7 +58,7 @@ func securedSetting(name string) (Setting, bool) {
 	return listenerSetting(name)
 }
 
-// soundsSecret tells whether a setting of a Java plug-in, whose type firn cannot know, is better not shown.
+// soundsSecret reports whether a setting of a Java plug-in, whose type firn cannot know, is better not shown.
 func soundsSecret(name string) bool {
 	return slices.ContainsFunc([]string{"password", "secret", "token", "credential", "jaas"},
 		func(word string) bool { return strings.Contains(name, word) }) || strings.HasSuffix(name, ".key")

@@ -109,7 +109,7 @@ type Setting struct {
 	Internal bool
 }
 
-// Own tells whether the setting is firn's own.
+// Own reports whether the setting is firn's own.
 func (s Setting) Own() bool { return strings.HasPrefix(s.Name, "firn.") }
 
 // index is a table with a way to find a row by name.
@@ -155,7 +155,7 @@ const required = "<required>"
 
 const (
 	noEffectDoc = "Accepted so that Kafka's configuration files work unchanged. It has no effect in firn."
-	refusedDoc  = "Not supported. Setting it prevents startup, because ignoring it could admit unauthorized clients."
+	rejectedDoc = "Not supported. Setting it prevents startup, because ignoring it could admit unauthorized clients."
 )
 
 func (r row) setting() Setting {
@@ -171,7 +171,7 @@ func (r row) setting() Setting {
 		s.Doc = noEffectDoc
 	}
 	if s.Doc == "" && r.effect == Refused {
-		s.Doc = refusedDoc
+		s.Doc = rejectedDoc
 	}
 	return s
 }

@@ -16,7 +16,7 @@ func TestSeveralNodesNeedASharedStoreForTieredTopics(t *testing.T) {
 		before, after map[string]string
 		broker        BrokerLookup
 		nodes         int
-		refused       bool
+		rejected      bool
 	}{
 		"a node alone":               {plain, tiered, standIn, 1, false},
 		"several with a store":       {plain, tiered, given, 3, false},
@@ -26,7 +26,7 @@ func TestSeveralNodesNeedASharedStoreForTieredTopics(t *testing.T) {
 		"one that was tiered before": {tiered, tiered, standIn, 3, false},
 	} {
 		err := CheckSharedStore(test.before, test.after, test.broker, test.nodes)
-		if (err != nil) != test.refused {
+		if (err != nil) != test.rejected {
 			t.Errorf("%s: %v", name, err)
 		}
 		if err != nil && (!errors.Is(err, kafka.InvalidConfig) || !strings.Contains(err.Error(), "set firn.object.store")) {

@@ -10,7 +10,7 @@ import (
 // replica as replicaText writes it.
 type ReplicaSet string
 
-// Has tells whether the replica of a partition on a broker is in the set.
+// Has reports whether the replica of a partition on a broker is in the set.
 func (s ReplicaSet) Has(partition, broker int32) bool {
 	return s == "*" || s != "" && strings.Contains(string(s), replicaText(int(partition), int(broker)))
 }

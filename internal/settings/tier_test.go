@@ -23,7 +23,7 @@ func TestKafkaDecidesWhatTieredTopicsMaySay(t *testing.T) {
 		return parsed
 	}
 	broker := func(name string) (string, bool) { return "true", name == "remote.log.storage.system.enable" }
-	rows, refused := 0, 0
+	rows, rejected := 0, 0
 	for line := range strings.Lines(string(data)) {
 		if strings.HasPrefix(line, "#") {
 			continue
@@ -42,10 +42,10 @@ func TestKafkaDecidesWhatTieredTopicsMaySay(t *testing.T) {
 			t.Errorf("from %q to %q: %v, in Kafka %s", fields[0], fields[1], err, fields[2])
 		}
 		if err != nil {
-			refused++
+			rejected++
 		}
 	}
-	if rows < 500 || refused < 100 {
-		t.Errorf("%d rows, %d refused", rows, refused)
+	if rows < 500 || rejected < 100 {
+		t.Errorf("%d rows, %d refused", rows, rejected)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// CheckTopic tells whether a new topic may have these overrides on a broker on which nothing is set. Its error names
+// CheckTopic reports whether a new topic may have these overrides on a broker on which nothing is set. Its error names
 // the setting, the value and what is allowed, and carries INVALID_CONFIG.
 func CheckTopic(overrides map[string]string) error {
 	return CheckTopicChange(nil, overrides, NoBroker)
 }
 
-// CheckTopicChange tells whether a topic's overrides may become after; before is nil for a new topic. Its error names
+// CheckTopicChange reports whether a topic's overrides may become after; before is nil for a new topic. Its error names
 // the setting, the value and what is allowed, and carries INVALID_CONFIG.
 func CheckTopicChange(before, after map[string]string, broker BrokerLookup) error {
 	for _, name := range slices.Sorted(maps.Keys(after)) {
@@ -113,6 +113,6 @@ func invalid(format string, args ...any) error {
 	return &codedError{fmt.Errorf(format, args...), kafka.InvalidConfig}
 }
 
-func refused(format string, args ...any) error {
+func rejected(format string, args ...any) error {
 	return &codedError{fmt.Errorf(format, args...), kafka.InvalidRequest}
 }

@@ -73,12 +73,12 @@ func decoded(in io.Reader) io.Reader {
 	return io.MultiReader(bytes.NewReader(head), in)
 }
 
-// HasMark tells whether data begins with a byte order mark, which NewReader would pass over.
+// HasMark reports whether data begins with a byte order mark, which NewReader would pass over.
 func HasMark(data []byte) bool {
 	return slices.ContainsFunc(marks(), func(mark mark) bool { return bytes.HasPrefix(data, []byte(mark.bytes)) })
 }
 
-// couldBeMark tells whether only more bytes can show which mark the input begins with, or that it has none.
+// couldBeMark reports whether only more bytes can show which mark the input begins with, or that it has none.
 func couldBeMark(head []byte) bool {
 	for _, mark := range marks() {
 		if len(head) < len(mark.bytes) && strings.HasPrefix(mark.bytes, string(head)) {

@@ -31,7 +31,7 @@ const (
 	OpSyncData  Kind = "sync-data"
 )
 
-// Changes tells whether operations of the kind change the file system or make it durable.
+// Changes reports whether operations of the kind change the file system or make it durable.
 func (k Kind) Changes() bool {
 	switch k {
 	case OpCreate, OpRemove, OpRemoveAll, OpRename, OpMkdirAll, OpSyncDir, OpLock, OpWrite, OpTruncate, OpSync,

@@ -41,7 +41,7 @@ type dice struct {
 	keepData, keepEntry float64
 }
 
-// keepsCache tells whether the machine goes on: its page cache still shows what no sync will write any more.
+// keepsCache reports whether the machine goes on: its page cache still shows what no sync will write any more.
 func (d *dice) keepsCache() bool { return d.rng == nil && d.keepData == 1 }
 
 type fate int

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestF185NewDirectoriesAreClosedToOthers(t *testing.T) {
+func TestNewDirectoriesAreClosedToOthers(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o022))
 	for fsys, want := range map[FS]fs.FileMode{OS(): 0o750, Shared(): 0o755} {
 		parent := path.Join(t.TempDir(), "data")

@@ -9,7 +9,7 @@ var ErrNotResident = errors.New("not in memory")
 type residency interface {
 	// ReadResident is ReadAt that ends with ErrNotResident where it would have to wait for the disk.
 	ReadResident(p []byte, off int64) (int, error)
-	// Resident tells whether a range is in memory, as far as a look at some of its pages can tell.
+	// Resident reports whether a range is in memory, as far as a look at some of its pages can tell.
 	Resident(position, size int64) bool
 }
 
@@ -25,7 +25,7 @@ func ReadResident(file File, p []byte, off int64) (int, error) {
 // residentStep is how far the pages lie apart that are looked at: the system reads ahead at least as much at once.
 const residentStep = 128 << 10
 
-// Resident tells whether sending the region would find its bytes in memory, as far as a look at some of its pages can
+// Resident reports whether sending the region would find its bytes in memory, as far as a look at some of its pages can
 // tell. Of a file that does not know it is true.
 func (r Region) Resident() bool {
 	known, ok := r.file.(residency)

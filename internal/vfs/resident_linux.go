@@ -32,7 +32,7 @@ func (f osFile) ReadResident(p []byte, off int64) (int, error) {
 	return read, nil
 }
 
-// wouldWait tells whether a read that does not wait has found nothing in memory at an offset. Linux says so with
+// wouldWait reports whether a read that does not wait has found nothing in memory at an offset. Linux says so with
 // EAGAIN, and 5.9 and 5.10 do with 0 bytes, which mean the end everywhere else.
 func wouldWait(n int, err error, off int64, size func() (int64, error)) bool {
 	if err != nil || n > 0 {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestF32NothingBeforeTheEndIsNotInMemory(t *testing.T) {
+func TestNothingBeforeTheEndIsNotInMemory(t *testing.T) {
 	size := func() (int64, error) { return 100, nil }
 	unknown := func() (int64, error) { return 0, unix.EIO }
 	for _, c := range []struct {
@@ -34,7 +34,7 @@ func TestF32NothingBeforeTheEndIsNotInMemory(t *testing.T) {
 	}
 }
 
-func TestF38BlocksAreCountedInFragments(t *testing.T) {
+func TestBlocksAreCountedInFragments(t *testing.T) {
 	const large, small = 1 << 20, 4 << 10 // as a network file system may say it
 	stat := unix.Statfs_t{Bsize: large, Frsize: small, Blocks: 1000, Bfree: 600, Bavail: 500}
 	if got, want := spaceOf(&stat), (Space{TotalBytes: 1000 * small, FreeBytes: 500 * small}); got != want {

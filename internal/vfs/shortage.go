@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Shortage tells whether an operation has failed for want of descriptors or of memory, in the process or in the whole
+// Shortage reports whether an operation has failed for want of descriptors or of memory, in the process or in the whole
 // system. Nothing is damaged then, nothing has happened, and the same may succeed a moment later. A sync that has
 // failed is never one, whatever its reason: the system may have forgotten what it should have written.
 func Shortage(err error) bool {
@@ -19,7 +19,7 @@ func Shortage(err error) bool {
 		!ofSync(err)
 }
 
-// Full tells whether an operation has failed because the disk is full, or what somebody may have of it. As with a
+// Full reports whether an operation has failed because the disk is full, or what somebody may have of it. As with a
 // Shortage, no sync is meant: what that could not write is lost.
 func Full(err error) bool {
 	return err != nil && (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) && !ofSync(err)

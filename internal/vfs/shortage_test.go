@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestF3ALackIsNoDamageUnlessASyncMeetsIt(t *testing.T) {
+func TestALackIsNoDamageUnlessASyncMeetsIt(t *testing.T) {
 	of := func(kind Kind, reason error) error {
 		return fmt.Errorf("flush a log: %w", &fs.PathError{Op: string(kind), Path: "a", Err: reason})
 	}
@@ -62,11 +62,11 @@ func TestDescriptorsAreLeftToOthers(t *testing.T) {
 			must(t, file.Close())
 		}
 	}()
-	refused := map[int]int{} // how many could be opened before, by share
+	rejected := map[int]int{} // how many could be opened before, by share
 	for {
 		for _, share := range []int{ShareOfFiles, ShareOfFlushes} {
-			if err := LeaveDescriptors(share); err != nil && refused[share] == 0 {
-				refused[share] = len(open)
+			if err := LeaveDescriptors(share); err != nil && rejected[share] == 0 {
+				rejected[share] = len(open)
 			}
 		}
 		file, err := OS().Create(fmt.Sprintf("%s/%d", folder, len(open)))
@@ -78,13 +78,13 @@ func TestDescriptorsAreLeftToOthers(t *testing.T) {
 		}
 		open = append(open, file)
 	}
-	for share, before := range refused {
+	for share, before := range rejected {
 		if left := len(open) - before; left != 64/share {
 			t.Errorf("%d descriptors were left, want one of %d", left, share)
 		}
 	}
-	if len(refused) != 2 {
-		t.Errorf("nothing was kept back: %v", refused)
+	if len(rejected) != 2 {
+		t.Errorf("nothing was kept back: %v", rejected)
 	}
 }
 

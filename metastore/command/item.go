@@ -117,7 +117,7 @@ func (r Reference) Summary() Summary {
 	}
 }
 
-// Covers tells whether a reference says of a run of items what is true of them.
+// Covers reports whether a reference says of a run of items what is true of them.
 func (r Reference) Covers(items []Item) bool {
 	if len(items) == 0 {
 		return false

@@ -15,11 +15,11 @@ type located struct {
 
 // among yields the partitions that a pass is to look at, with their topics: those named that exist, or all if none is
 // named. So a pass after a change takes as long as the change is large.
-func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.Heading, located] {
-	return func(yield func(image.Heading, located) bool) {
+func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.TopicInfo, located] {
+	return func(yield func(image.TopicInfo, located) bool) {
 		if len(only) > 0 {
 			for _, id := range only {
-				topic, _ := img.HeadingByID(id.ID)
+				topic, _ := img.TopicInfoByID(id.ID)
 				if p, found := img.PartitionByID(id); found && !yield(topic, located{id, p}) {
 					return
 				}
@@ -27,9 +27,9 @@ func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.Head
 			return
 		}
 		for topic := range img.Topics() {
-			heading := topic.Heading()
+			info := topic.TopicInfo()
 			for i, p := range topic.Partitions {
-				if !yield(heading, located{kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p}) {
+				if !yield(info, located{kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p}) {
 					return
 				}
 			}
@@ -38,11 +38,11 @@ func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.Head
 }
 
 // onceForEach keeps what is found out about a topic for as long as its partitions follow each other.
-func onceForEach[T any](find func(image.Heading) T) func(image.Heading) T {
+func onceForEach[T any](find func(image.TopicInfo) T) func(image.TopicInfo) T {
 	var last kafka.TopicID
 	var found T
 	known := false
-	return func(topic image.Heading) T {
+	return func(topic image.TopicInfo) T {
 		if !known || topic.ID != last {
 			last, found, known = topic.ID, find(topic), true
 		}

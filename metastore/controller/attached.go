@@ -40,11 +40,11 @@ func SpreadAttached(img *image.Image, even bool) (changes []command.PartitionCha
 		return nil
 	}
 	var topics []*image.Topic
-	for heading := range img.Headings() {
-		if !heading.Attached() {
+	for info := range img.TopicInfos() {
+		if !info.Attached() {
 			continue
 		}
-		topic, _ := img.TopicByID(heading.ID)
+		topic, _ := img.TopicByID(info.ID)
 		topics = append(topics, topic)
 		for _, p := range topic.Partitions {
 			s.total[p.Replicas[0]]++
@@ -101,7 +101,7 @@ func moveAttached(tp kafka.TopicIDPartition, p *image.Partition, to kafka.Broker
 }
 
 // reassignAttached decides about a client's reassignment of an attached partition.
-func (m *mover) reassignAttached(number int, topic image.Heading, p *image.Partition, move *command.Move) error {
+func (m *mover) reassignAttached(number int, topic image.TopicInfo, p *image.Partition, move *command.Move) error {
 	if slices.Equal(move.Replicas, p.Replicas) {
 		return nil
 	}

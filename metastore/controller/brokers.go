@@ -82,7 +82,7 @@ func sharesDirectory(before *image.Broker, directories []kafka.UUID) bool {
 	return slices.ContainsFunc(directories, func(id kafka.UUID) bool { return slices.Contains(before.Directories, id) })
 }
 
-// CheckFeatures tells whether a node knows the levels that the cluster uses.
+// CheckFeatures reports whether a node knows the levels that the cluster uses.
 func CheckFeatures(img *image.Image, broker kafka.BrokerID, features []command.FeatureRange) error {
 	for _, name := range img.Features() {
 		level := img.FeatureLevel(name)

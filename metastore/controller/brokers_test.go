@@ -71,7 +71,7 @@ func (p *play) step() {
 		r := p.registration(id)
 		cmd, err := Admit(p.img, p.sessions, p.now, r)
 		if err != nil {
-			p.refuse(err)
+			p.reject(err)
 			return
 		}
 		p.sessions.Hear(id, p.now)
@@ -93,7 +93,7 @@ func (p *play) step() {
 		}
 		cmd, err := Beat(p.img, p.sessions, heartbeat)
 		if err != nil {
-			p.refuse(err)
+			p.reject(err)
 			return
 		}
 		p.sessions.Hear(id, p.now)
@@ -104,7 +104,7 @@ func (p *play) step() {
 		}
 	case "may-stop":
 		if err := p.sessions.LetGo(p.img, id); err != nil {
-			p.refuse(err)
+			p.reject(err)
 		}
 	case "prefer":
 		topic, _ := p.img.Topic(p.text("topic"))
@@ -123,9 +123,9 @@ func (p *play) step() {
 	case "testify":
 		p.testify(id)
 	case "wish":
-		p.wish(id)
+		p.isrChange(id)
 	case "minimum":
-		p.apply(command.ChangePartitions{Changes: Minimums(p.img, func(topic image.Heading) int32 {
+		p.apply(command.ChangePartitions{Changes: Minimums(p.img, func(topic image.TopicInfo) int32 {
 			if topic.Name == p.text("topic") {
 				return int32(p.number("is", 1))
 			}
@@ -147,7 +147,7 @@ func (p *play) step() {
 	case "allow":
 		p.apply(command.ChangePartitions{
 			Changes: p.offline.FollowUnclean(p.img, p.sessions,
-				func(topic image.Heading) bool { return topic.Name == p.text("topic") }),
+				func(topic image.TopicInfo) bool { return topic.Name == p.text("topic") }),
 		})
 	case "feature":
 		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0)))
@@ -222,7 +222,7 @@ func (p *play) place() {
 		placed, err = Placement{}.Assign(p.img, brokers)
 	}
 	if err != nil {
-		p.refuse(err)
+		p.reject(err)
 	}
 	for _, partition := range placed {
 		for i, replica := range partition.Replicas {
@@ -238,7 +238,7 @@ func (p *play) place() {
 	}
 }
 
-func (p *play) refuse(err error) {
+func (p *play) reject(err error) {
 	name, _, _ := strings.Cut(kafka.CodeOf(err).Error(), ":")
 	text, _, _ := strings.Cut(err.Error(), ": "+name)
 	fmt.Fprintf(p.out, "%s: %s\n", name, text)

@@ -27,7 +27,7 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 // replicas that are not just being added: one that still copies must not stop the writes. A lower minimum lets leaders
 // commit what the eligible replicas may lack, so that those are eligible no longer.
 func Minimums(
-	img *image.Image, resolve func(image.Heading) int32, only ...kafka.TopicIDPartition,
+	img *image.Image, resolve func(image.TopicInfo) int32, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
 	if img.FeatureLevel(command.Feature) == 0 {
 		return nil

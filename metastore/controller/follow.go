@@ -142,7 +142,7 @@ func able(img *image.Image, p *image.Partition, replicas []kafka.BrokerID) (serv
 	return serving, staying
 }
 
-// standing tells whether a replica is there, and whether it will be.
+// standing reports whether a replica is there, and whether it will be.
 func standing(img *image.Image, p *image.Partition, id kafka.BrokerID) (serves, stays bool) {
 	broker, alive := img.Alive(id)
 	return alive && broker.Serves(p.Directory(id)), alive && !broker.Stopping

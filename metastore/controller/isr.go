@@ -10,93 +10,96 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// ISRDecision is what the controller makes of a leader's wishes.
+// ISRDecision is what the controller makes of a leader's ISR changes.
 type ISRDecision struct {
 	Changes []command.PartitionChange
 	// Offline are the partitions that have no leader after the changes, and whose log on this broker is offline.
-	Offline  []kafka.TopicIDPartition
-	wishes   []int   // the number of the wish behind each change
-	refusals []error // of each wish
+	Offline    []kafka.TopicIDPartition
+	requests   []int   // the number of the request behind each change
+	rejections []error // of each request
 }
 
-// ChangeISR decides about what a broker wishes for the partitions that it leads. epoch is that of its registration.
-func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, wishes []command.ISRWish) (ISRDecision, error) {
+// ChangeISR decides about what a broker requests for the partitions that it leads. epoch is that of its registration.
+func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, requests []command.ISRChange,
+) (ISRDecision, error) {
 	registered, known := img.Broker(broker)
 	if !known || registered.Epoch != epoch {
 		return ISRDecision{}, fmt.Errorf("broker %d has no registration with epoch %d: %w",
 			broker, epoch, kafka.StaleBrokerEpoch)
 	}
-	decision := ISRDecision{refusals: make([]error, len(wishes))}
-	for i := range wishes {
-		change, err := grant(img, broker, &wishes[i])
-		if p, found := img.PartitionByID(wishes[i].Partition); found && wishes[i].Offline() && strands(p, registered) {
-			decision.Offline = append(decision.Offline, wishes[i].Partition)
+	decision := ISRDecision{rejections: make([]error, len(requests))}
+	for i := range requests {
+		change, err := grant(img, broker, &requests[i])
+		if p, found := img.PartitionByID(requests[i].Partition); found && requests[i].Offline() && strands(p, registered) {
+			decision.Offline = append(decision.Offline, requests[i].Partition)
 			if err != nil {
-				change, err = stepDown(p, wishes[i].Partition)
+				change, err = stepDown(p, requests[i].Partition)
 			}
 		}
 		if err != nil {
-			decision.refusals[i] = err
+			decision.rejections[i] = err
 			continue
 		}
-		decision.wishes, decision.Changes = append(decision.wishes, i), append(decision.Changes, change)
+		decision.requests, decision.Changes = append(decision.requests, i), append(decision.Changes, change)
 	}
 	return decision, nil
 }
 
-// grant gives the change that a wish asks for. By one without members any replica says that it cannot use its log.
-func grant(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) (command.PartitionChange, error) {
-	if len(wish.ISR) == 0 {
-		return resign(img, broker, wish.Partition)
+// grant gives the change that a request asks for. By one without members any replica says that it cannot use its
+// log.
+func grant(img *image.Image, broker kafka.BrokerID, request *command.ISRChange) (command.PartitionChange, error) {
+	if len(request.ISR) == 0 {
+		return resign(img, broker, request.Partition)
 	}
-	if err := checkWish(img, broker, wish); err != nil {
+	if err := checkISRChange(img, broker, request); err != nil {
 		return command.PartitionChange{}, err
 	}
-	p, _ := img.PartitionByID(wish.Partition)
-	isr := make([]kafka.BrokerID, len(wish.ISR))
-	for i, member := range wish.ISR {
+	p, _ := img.PartitionByID(request.Partition)
+	isr := make([]kafka.BrokerID, len(request.ISR))
+	for i, member := range request.ISR {
 		isr[i] = member.ID
 	}
 	return command.PartitionChange{
-		Partition: wish.Partition, PartitionEpoch: p.PartitionEpoch, Leader: p.Leader, LeaderEpoch: p.Epoch, ISR: isr,
+		Partition: request.Partition, PartitionEpoch: p.PartitionEpoch, Leader: p.Leader, LeaderEpoch: p.Epoch, ISR: isr,
 		Eligible: eligible(p, isr),
 	}, nil
 }
 
-// Results gives an error for each wish, nil if it came true. outdated are the numbers of the changes that did not hold
-// any more when they were to take effect.
+// Results gives an error for each ISR change, nil if it came true. outdated are the numbers of the changes that did not
+// hold any more when they were to take effect.
 func (d *ISRDecision) Results(outdated []int) []error {
 	for _, number := range outdated {
-		d.refusals[d.wishes[number]] = fmt.Errorf("the partition has changed in the meantime: %w", kafka.InvalidUpdateVersion)
+		d.rejections[d.requests[number]] = fmt.Errorf("the partition has changed in the meantime: %w",
+			kafka.InvalidUpdateVersion)
 	}
-	return d.refusals
+	return d.rejections
 }
 
-// checkWish gives the error that Kafka's controller answers to AlterPartition.
-func checkWish(img *image.Image, broker kafka.BrokerID, wish *command.ISRWish) error {
-	topic, found := img.HeadingByID(wish.Partition.ID)
+// checkISRChange gives the error that Kafka's controller answers to AlterPartition.
+func checkISRChange(img *image.Image, broker kafka.BrokerID, request *command.ISRChange) error {
+	topic, found := img.TopicInfoByID(request.Partition.ID)
 	if !found {
-		return fmt.Errorf("topic %s: %w", wish.Partition.ID, kafka.UnknownTopicID)
+		return fmt.Errorf("topic %s: %w", request.Partition.ID, kafka.UnknownTopicID)
 	}
-	p, found := img.PartitionByID(wish.Partition)
-	name := kafka.TopicPartition{Topic: topic.Name, Partition: wish.Partition.Partition}
+	p, found := img.PartitionByID(request.Partition)
+	name := kafka.TopicPartition{Topic: topic.Name, Partition: request.Partition.Partition}
 	switch {
 	case !found:
 		return fmt.Errorf("partition %s: %w", name, kafka.UnknownTopicOrPartition)
-	case wish.LeaderEpoch > p.Epoch || wish.PartitionEpoch > p.PartitionEpoch:
+	case request.LeaderEpoch > p.Epoch || request.PartitionEpoch > p.PartitionEpoch:
 		return fmt.Errorf("broker %d has newer state for %s than this controller: %w", broker, name, kafka.NotController)
-	case wish.LeaderEpoch < p.Epoch:
-		return fmt.Errorf("%s has leader epoch %d, not %d: %w", name, p.Epoch, wish.LeaderEpoch, kafka.FencedLeaderEpoch)
+	case request.LeaderEpoch < p.Epoch:
+		return fmt.Errorf("%s has leader epoch %d, not %d: %w", name, p.Epoch, request.LeaderEpoch, kafka.FencedLeaderEpoch)
 	case broker != p.Leader:
 		return fmt.Errorf("broker %d is not the leader of %s: %w", broker, name, kafka.InvalidRequest)
-	case wish.PartitionEpoch < p.PartitionEpoch:
+	case request.PartitionEpoch < p.PartitionEpoch:
 		return fmt.Errorf("%s has partition epoch %d, not %d: %w",
-			name, p.PartitionEpoch, wish.PartitionEpoch, kafka.InvalidUpdateVersion)
+			name, p.PartitionEpoch, request.PartitionEpoch, kafka.InvalidUpdateVersion)
 	}
-	if err := checkMembers(p, wish.ISR); err != nil {
+	if err := checkMembers(p, request.ISR); err != nil {
 		return fmt.Errorf("ISR of %s: %w", name, err)
 	}
-	for _, member := range wish.ISR {
+	for _, member := range request.ISR {
 		if err := checkEntry(img, p, member); err != nil {
 			return fmt.Errorf("ISR of %s: %w", name, err)
 		}

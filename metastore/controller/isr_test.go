@@ -8,37 +8,38 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// wish has a leader ask for other in-sync replicas: "wish broker=1", and on each line a topic with its members. Behind a
-// "@" stands the epoch under which a member has proved that it is in sync, if that is not the present one, and behind a
-// "/" how much newer, or older, the leader's epoch or the partition's is that it knows: "t 1 2@3 leader/-1 partition/1".
-func (p *play) wish(broker kafka.BrokerID) {
-	var wishes []command.ISRWish
+// isrChange has a leader ask for other in-sync replicas: "wish broker=1", and on each line a topic with its
+// members. Behind a "@" stands the epoch under which a member has proved that it is in sync, if that is not the present
+// one, and behind a "/" how much newer, or older, the leader's epoch or the partition's is that it knows: "t 1 2@3
+// leader/-1 partition/1".
+func (p *play) isrChange(broker kafka.BrokerID) {
+	var isrChanges []command.ISRChange
 	for line := range strings.Lines(p.d.Input) {
 		fields := strings.Fields(line)
-		wish := command.ISRWish{Partition: kafka.TopicIDPartition{ID: kafka.UUID{fields[0][0]}}}
-		if partition, found := p.img.PartitionByID(wish.Partition); found {
-			wish.LeaderEpoch, wish.PartitionEpoch = partition.Epoch, partition.PartitionEpoch
+		isrChange := command.ISRChange{Partition: kafka.TopicIDPartition{ID: kafka.UUID{fields[0][0]}}}
+		if partition, found := p.img.PartitionByID(isrChange.Partition); found {
+			isrChange.LeaderEpoch, isrChange.PartitionEpoch = partition.Epoch, partition.PartitionEpoch
 		}
 		for _, field := range fields[1:] {
 			what, shift, shifted := strings.Cut(field, "/")
 			switch {
 			case shifted && what == "leader":
-				wish.LeaderEpoch += kafka.LeaderEpoch(p.parse(shift))
+				isrChange.LeaderEpoch += kafka.LeaderEpoch(p.parse(shift))
 			case shifted:
-				wish.PartitionEpoch += int32(p.parse(shift))
+				isrChange.PartitionEpoch += int32(p.parse(shift))
 			default:
-				wish.ISR = append(wish.ISR, p.member(field))
+				isrChange.ISR = append(isrChange.ISR, p.member(field))
 			}
 		}
 		if p.d.HasArg("offline") {
-			wish = command.Resignation(wish.Partition, true)
+			isrChange = command.Resignation(isrChange.Partition, true)
 		}
-		wishes = append(wishes, wish)
+		isrChanges = append(isrChanges, isrChange)
 	}
 	registered, _ := p.img.Broker(broker)
-	decision, err := ChangeISR(p.img, broker, p.number("epoch", registered.Epoch), wishes)
+	decision, err := ChangeISR(p.img, broker, p.number("epoch", registered.Epoch), isrChanges)
 	if err != nil {
-		p.refuse(err)
+		p.reject(err)
 		return
 	}
 	for _, tp := range decision.Offline {
@@ -48,7 +49,7 @@ func (p *play) wish(broker kafka.BrokerID) {
 	for i, err := range decision.Results(nil) {
 		if err != nil {
 			fmt.Fprintf(p.out, "wish %d: ", i)
-			p.refuse(err)
+			p.reject(err)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type mover struct {
 }
 
 func (m *mover) move(number int, move *command.Move) error {
-	topic, _ := m.Heading(move.Partition.Topic)
+	topic, _ := m.TopicInfo(move.Partition.Topic)
 	p, found := m.Partition(move.Partition)
 	if !found {
 		return fmt.Errorf("partition %s does not exist: %w", move.Partition, kafka.UnknownTopicOrPartition)
@@ -58,7 +58,7 @@ func (m *mover) move(number int, move *command.Move) error {
 }
 
 // wantAtMost keeps the controller from adding the replicas that somebody has taken from a partition.
-func (m *mover) wantAtMost(topic image.Heading, count int16) {
+func (m *mover) wantAtMost(topic image.TopicInfo, count int16) {
 	if count >= topic.ReplicationFactor {
 		return
 	}

@@ -19,7 +19,7 @@ func (p *play) move() {
 	}
 	decision := Placement{}.Move(p.img, []command.Move{move})
 	if err := decision.Refusals[0]; err != nil {
-		p.refuse(err)
+		p.reject(err)
 	}
 	for _, cmd := range decision.Commands() {
 		p.apply(cmd)

@@ -57,7 +57,7 @@ func (Placement) Place(
 	return placed, nil
 }
 
-// leads tells whether a broker may get something new to lead.
+// leads reports whether a broker may get something new to lead.
 func leads(broker *image.Broker) bool { return !broker.Fenced && !broker.Stopping }
 
 // Assign takes brokers that a client has chosen: brokers[i] are the replicas of the i-th new partition.

@@ -37,7 +37,7 @@ func Balance(img *image.Image, sessions *Sessions) []command.PartitionChange {
 	return changes
 }
 
-// canPrefer tells whether a partition has a leader that can be replaced by its first replica.
+// canPrefer reports whether a partition has a leader that can be replaced by its first replica.
 func (s *situation) canPrefer(p *image.Partition) bool {
 	if p.Leader == kafka.NoBroker || p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) {
 		return false

@@ -60,7 +60,7 @@ func (s *Sessions) Follows(id kafka.BrokerID, index uint64) {
 	s.follows[id] = max(s.follows[id], index)
 }
 
-// heardSince tells whether a broker has said that it follows a command. Without sessions nobody has.
+// heardSince reports whether a broker has said that it follows a command. Without sessions nobody has.
 func (s *Sessions) heardSince(id kafka.BrokerID, index uint64) bool {
 	return s != nil && s.follows[id] >= index
 }
@@ -93,11 +93,11 @@ func (s *Sessions) Answered() (partitions []kafka.TopicIDPartition) {
 	return partitions
 }
 
-// starts tells whether a broker is about to serve again, with all that it had.
+// starts reports whether a broker is about to serve again, with all that it had.
 func (s *Sessions) starts(id kafka.BrokerID) bool { return s != nil && s.starting[id] }
 
-// LetGo tells whether a broker that is about to stop may do so: all others that serve follow what they have got of it.
-// Until then they may have on their disks less than the broker has acknowledged.
+// LetGo reports whether a broker that is about to stop may do so: all others that serve follow what they have got of
+// it. Until then they may have on their disks less than the broker has acknowledged.
 func (s *Sessions) LetGo(img *image.Image, id kafka.BrokerID) error {
 	broker, known := img.Broker(id)
 	if !known || !broker.Stopping {
@@ -114,7 +114,7 @@ func (s *Sessions) LetGo(img *image.Image, id kafka.BrokerID) error {
 	return nil
 }
 
-// Alive tells whether a broker has been heard from within its session.
+// Alive reports whether a broker has been heard from within its session.
 func (s *Sessions) Alive(id kafka.BrokerID, now int64) bool {
 	heard, known := s.heard[id]
 	return id == s.self || known && now < heard+s.timeout

@@ -51,7 +51,7 @@ func (t Testimonies) Take(img *image.Image, broker kafka.BrokerID, epoch int64, 
 	}
 }
 
-// Testifies tells whether the controller has to know what a broker has of a partition.
+// Testifies reports whether the controller has to know what a broker has of a partition.
 func Testifies(p *image.Partition, broker kafka.BrokerID) bool {
 	return p.Leader == kafka.NoBroker && slices.Contains(p.Witnesses, broker)
 }

@@ -54,7 +54,7 @@ func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartit
 
 // FollowUnclean is ElectUnclean for all partitions of the topics that allow it. Follow comes first.
 func (o OfflineLogs) FollowUnclean(
-	img *image.Image, sessions *Sessions, allowed func(image.Heading) bool, only ...kafka.TopicIDPartition,
+	img *image.Image, sessions *Sessions, allowed func(image.TopicInfo) bool, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
 	var wanted []kafka.TopicIDPartition
 	allowed = onceForEach(allowed)
@@ -89,7 +89,7 @@ func (o OfflineLogs) FollowLost(img *image.Image, name string) []command.Partiti
 	return o.ElectUnclean(img, wanted)
 }
 
-// witnessed tells whether enough witnesses of a partition are there: the best of them is about to be elected.
+// witnessed reports whether enough witnesses of a partition are there: the best of them is about to be elected.
 func witnessed(img *image.Image, sessions *Sessions, p *image.Partition, offline []kafka.BrokerID) bool {
 	return enough(p, slices.DeleteFunc(except(p.Witnesses, offline), func(id kafka.BrokerID) bool {
 		serves, stays := standing(img, p, id)

@@ -121,8 +121,8 @@ func (s *situation) witnesses(p *image.Partition) []kafka.BrokerID {
 	return union(p.ISR, p.Eligible)
 }
 
-// waitsForDisk tells whether the leader of a partition acknowledges only what is on its disk: all that are in sync are
-// in one place, which may lose power as a whole.
+// waitsForDisk reports whether the leader of a partition acknowledges only what is on its disk: all that are in sync
+// are in one place, which may lose power as a whole.
 func (s *situation) waitsForDisk(p *image.Partition) bool {
 	leader, known := s.Broker(p.Leader)
 	if !known || command.Flush(leader.Flush) == command.FlushNever {

@@ -56,16 +56,16 @@ func (a *Attachment) SourceName(local string) string {
 func (t *Topic) Attached() bool { return !t.Source.IsZero() }
 
 // Attached reports whether the topic belongs to another cluster.
-func (h Heading) Attached() bool { return !h.Source.IsZero() }
+func (h TopicInfo) Attached() bool { return !h.Source.IsZero() }
 
 // ReadOnlyError rejects a change to an attached topic with a code.
-func ReadOnlyError(topic Heading, code kafka.Errno) error {
+func ReadOnlyError(topic TopicInfo, code kafka.Errno) error {
 	return fmt.Errorf("topic %q is read-only, because it is attached from cluster %s: send the request to that "+
 		"cluster: %w", topic.Name, topic.Source.Hex(), code)
 }
 
 // CheckConfigs rejects new overrides of an attached topic that change a setting that follows the source.
-func (h Heading) CheckConfigs(after map[string]string) error {
+func (h TopicInfo) CheckConfigs(after map[string]string) error {
 	if h.Attached() && !maps.Equal(settings.WithReplicaOwned(h.Configs, after), after) {
 		return ReadOnlyError(h, kafka.PolicyViolation)
 	}
@@ -107,15 +107,15 @@ func (i *Image) WithoutAttachment(cluster kafka.UUID) *Image {
 
 // AttachedTopics returns the topics of an attachment, and those that are suspended: deleted topics that return if the
 // source brings them back.
-func (i *Image) AttachedTopics(cluster kafka.UUID) (live, suspended []Heading) {
-	for topic := range i.Headings() {
+func (i *Image) AttachedTopics(cluster kafka.UUID) (live, suspended []TopicInfo) {
+	for topic := range i.TopicInfos() {
 		if topic.Source == cluster {
 			live = append(live, topic)
 		}
 	}
 	for deleted := range i.DeletedTopics() {
 		if deleted.Topic.Source == cluster {
-			suspended = append(suspended, deleted.Topic.Heading())
+			suspended = append(suspended, deleted.Topic.TopicInfo())
 		}
 	}
 	return live, suspended

@@ -47,7 +47,7 @@ func TestAChangeCostsWhatHasChanged(t *testing.T) {
 			tp := kafka.TopicIDPartition{ID: large.ID, Partition: int32(i % partitions)}
 			img = img.WithTier(tp, &TierState{End: 1})
 			img.PartitionByID(tp)
-			img.Heading("a")
+			img.TopicInfo("a")
 		}
 		runtime.ReadMemStats(&after)
 		return (after.TotalAlloc - before.TotalAlloc) / changes

@@ -86,7 +86,7 @@ func (i *Image) WithQuota(quota access.Quota) *Image {
 	return i.With(func(next *Image) { next.quotas = i.quotas.with(quotaKey(quota.Entity, quota.Key), row) })
 }
 
-// HasAccessRules tells whether there is any ACL, credential or quota.
+// HasAccessRules reports whether there is any ACL, credential or quota.
 func (i *Image) HasAccessRules() bool { return i.ACLCount()+i.CredentialCount()+i.QuotaCount() > 0 }
 
 // AccessVersion is equal in two images only if their ACLs, credentials and quotas are.

@@ -44,12 +44,12 @@ type Delta struct {
 	CredentialsChanged []access.CredentialID // set or removed
 }
 
-// AccessChanged tells whether ACLs, credentials or quotas changed.
+// AccessChanged reports whether ACLs, credentials or quotas changed.
 func (d *Delta) AccessChanged() bool {
 	return d.ACLsChanged || d.QuotasChanged || len(d.CredentialsChanged) > 0
 }
 
-// Empty tells whether nothing changed that a watcher could care about.
+// Empty reports whether nothing changed that a watcher could care about.
 func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten && len(d.ErasuresChanged) == 0 &&
 		!d.AttachmentsChanged && !d.LinksChanged &&

@@ -51,8 +51,8 @@ func TestChangedPartitionsAgainstAList(t *testing.T) {
 			if byID, _ := v.image.TopicByID(first.ID); byID != byName || !slices.Equal(byName.Partitions, v.list) {
 				t.Fatal("the list is another one")
 			}
-			if heading, _ := v.image.Heading("a"); int(heading.PartitionCount) != len(v.list) {
-				t.Fatalf("%d partitions, want %d", heading.PartitionCount, len(v.list))
+			if info, _ := v.image.TopicInfo("a"); int(info.PartitionCount) != len(v.list) {
+				t.Fatalf("%d partitions, want %d", info.PartitionCount, len(v.list))
 			}
 			emptied := v.image.WithoutTopic(first)
 			for _, directory := range directories {

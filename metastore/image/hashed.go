@@ -70,7 +70,7 @@ func (h *hashed[V]) get(key Key) (value V) {
 	return value
 }
 
-// each visits the values in the order of their keys, and tells whether visit wanted all of them.
+// each visits the values in the order of their keys, and reports whether visit wanted all of them.
 func (h *hashed[V]) each(visit func(V) bool) bool {
 	all := h.entries
 	if h.parts != nil {

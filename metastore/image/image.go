@@ -79,7 +79,7 @@ type FeatureRange struct {
 	Min, Max int16
 }
 
-// Serves tells whether the broker has a log directory that works. A partition that was given none, as its broker had
+// Serves reports whether the broker has a log directory that works. A partition that was given none, as its broker had
 // said nothing of directories, counts as being in one that does.
 func (b *Broker) Serves(directory kafka.UUID) bool {
 	return directory.IsZero() || len(b.Directories) == 0 || slices.Contains(b.Directories, directory)
@@ -117,12 +117,12 @@ func (t *Topic) WantedReplicas() int {
 	return int(t.ReplicationFactor)
 }
 
-// Origin is that of the topic's Heading.
-func (t *Topic) Origin() int { return t.Heading().Origin() }
+// Origin is that of the topic's TopicInfo.
+func (t *Topic) Origin() int { return t.TopicInfo().Origin() }
 
-// OriginID is that of the topic's Heading.
+// OriginID is that of the topic's TopicInfo.
 func (t *Topic) OriginID(own kafka.UUID, origin int) kafka.UUID {
-	return t.Heading().OriginID(own, origin)
+	return t.TopicInfo().OriginID(own, origin)
 }
 
 // Partition is where a partition's replicas are and who leads them.
@@ -173,12 +173,12 @@ func (p *Partition) Minimum() int {
 	return int(p.MinISR)
 }
 
-// CountsOn tells whether a replica is taken to have everything that is committed, so that it may be elected.
+// CountsOn reports whether a replica is taken to have everything that is committed, so that it may be elected.
 func (p *Partition) CountsOn(broker kafka.BrokerID) bool {
 	return slices.Contains(p.ISR, broker) || slices.Contains(p.Eligible, broker)
 }
 
-// CanSpare tells whether a replica is one of several on which the partition counts.
+// CanSpare reports whether a replica is one of several on which the partition counts.
 func (p *Partition) CanSpare(broker kafka.BrokerID) bool {
 	return len(p.ISR)+len(p.Eligible) > 1 && p.CountsOn(broker)
 }
@@ -263,7 +263,7 @@ func (i *Image) AliveBrokers() []*Broker {
 
 func compareBroker(broker *Broker, id kafka.BrokerID) int { return int(broker.ID) - int(id) }
 
-// Topic finds a topic by its name, with the list of its partitions. Heading finds it without.
+// Topic finds a topic by its name, with the list of its partitions. TopicInfo finds it without.
 func (i *Image) Topic(name string) (*Topic, bool) { return topicOf(i.named(name)) }
 
 // TopicByID finds a topic by its id.

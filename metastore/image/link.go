@@ -131,16 +131,16 @@ func (l *TopicLink) Recovered() *TopicLink {
 func (t *Topic) Linked() bool { return t.Link != nil && t.Link.State != LinkOpen }
 
 // Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
-func (h Heading) Linked() bool { return h.Link != nil && h.Link.State != LinkOpen }
+func (h TopicInfo) Linked() bool { return h.Link != nil && h.Link.State != LinkOpen }
 
 // LinkedError rejects a change to a linked topic with a code.
-func LinkedError(topic Heading, code kafka.Errno) error {
+func LinkedError(topic TopicInfo, code kafka.Errno) error {
 	return fmt.Errorf("topic %q is a read-only copy until `firn link promote %s` opens it: %w", topic.Name,
 		topic.Link.Name, code)
 }
 
 // CheckCopyAgain rejects replacing a topic of a link with a new copy, if that would undo what an operator has ordered.
-func (h Heading) CheckCopyAgain() error {
+func (h TopicInfo) CheckCopyAgain() error {
 	var reason string
 	switch {
 	case h.Link.Keep:
@@ -210,8 +210,8 @@ func (i *Image) WithoutLink(name string) *Image {
 }
 
 // LinkTopics returns the topics of a link, including the open ones. It visits all topics.
-func (i *Image) LinkTopics(name string) (topics []Heading) {
-	for topic := range i.Headings() {
+func (i *Image) LinkTopics(name string) (topics []TopicInfo) {
+	for topic := range i.TopicInfos() {
 		if topic.Link != nil && topic.Link.Name == name {
 			topics = append(topics, topic)
 		}

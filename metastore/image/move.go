@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Moving tells whether a partition is on its way to other replicas.
+// Moving reports whether a partition is on its way to other replicas.
 func (p *Partition) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
 // Target are the replicas that a partition has when its move has ended. They must not be changed.
@@ -22,7 +22,7 @@ func (p *Partition) replicasBut(some []kafka.BrokerID) []kafka.BrokerID {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id kafka.BrokerID) bool { return slices.Contains(some, id) })
 }
 
-// Needs tells whether a replica may be the only one with something that is committed.
+// Needs reports whether a replica may be the only one with something that is committed.
 func (p *Partition) Needs(broker kafka.BrokerID) bool {
 	return p.CountsOn(broker) || slices.Contains(p.Witnesses, broker)
 }

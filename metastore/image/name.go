@@ -9,7 +9,7 @@ import (
 // MaxTopicNameLength is Kafka's bound: a partition's folder is named after its topic, and file names end at 255.
 const MaxTopicNameLength = 249
 
-// CheckTopicName tells whether a topic may have the name, by Kafka's rules.
+// CheckTopicName reports whether a topic may have the name, by Kafka's rules.
 func CheckTopicName(name string) error {
 	switch {
 	case name == "":
@@ -37,13 +37,13 @@ func legalInName(c byte) bool {
 	return false
 }
 
-// CheckNewTopicName tells whether the cluster could create a topic of this name now: a legal one, not taken, and not
+// CheckNewTopicName reports whether the cluster could create a topic of this name now: a legal one, not taken, and not
 // colliding with another.
 func (i *Image) CheckNewTopicName(name string) error {
 	if err := CheckTopicName(name); err != nil {
 		return err
 	}
-	if _, exists := i.Heading(name); exists {
+	if _, exists := i.TopicInfo(name); exists {
 		return fmt.Errorf("topic %q: %w", name, kafka.TopicAlreadyExists)
 	}
 	if other, collides := i.Collision(name); collides {

@@ -30,15 +30,15 @@ func (i *Image) DefaultSchemas() (source kafka.UUID) {
 
 // SchemasOf is DefaultSchemas for the records of a topic.
 func (i *Image) SchemasOf(topic string) (source kafka.UUID) {
-	if heading, _ := i.Heading(topic); heading.Attached() {
-		return heading.Source
+	if info, _ := i.TopicInfo(topic); info.Attached() {
+		return info.Source
 	}
 	return i.DefaultSchemas()
 }
 
 // HasSourceSchemas reports whether a topic is attached together with the schemas of its source.
 func (i *Image) HasSourceSchemas(topic string) bool {
-	heading, _ := i.Heading(topic)
-	_, found := i.SchemasTopic(heading.Source)
-	return found && heading.Attached()
+	info, _ := i.TopicInfo(topic)
+	_, found := i.SchemasTopic(info.Source)
+	return found && info.Attached()
 }

@@ -48,7 +48,7 @@ func (t *tree[V]) child(first byte) *tree[V] {
 	return nil
 }
 
-// each visits the values in the order of their keys, and tells whether visit wanted all of them.
+// each visits the values in the order of their keys, and reports whether visit wanted all of them.
 func (t *tree[V]) each(visit func(V) bool) bool {
 	if t == nil {
 		return true

@@ -143,7 +143,7 @@ func (n *Node) Offer(ctx context.Context, address string) {
 	slots.Wait()
 }
 
-// offer opens one connection and waits until it is used; raft has it then. It tells whether the next is due now.
+// offer opens one connection and waits until it is used; raft has it then. It reports whether the next is due now.
 func (n *Node) offer(ctx context.Context, address string) (again bool) {
 	conn, _, err := n.dial(ctx, address, preamble{purpose: purposeOffer, from: n.options.Self()})
 	if err != nil || !n.keep(conn) {

@@ -173,7 +173,7 @@ func readAnswer(source io.Reader) (Identity, error) {
 	return by, nil
 }
 
-// judge tells whether a node takes a connection, and why not.
+// judge reports whether a node takes a connection, and why not.
 func judge(self Identity, p preamble) (Reason, string) {
 	switch {
 	case p.purpose != purposeRaft && p.purpose != purposeCall && p.purpose != purposeOffer:

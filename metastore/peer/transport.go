@@ -157,7 +157,7 @@ func (t *Transport) call(target raft.ServerAddress, kind byte, request, response
 	return errors.Join(err, closeErr)
 }
 
-// exchange sends a message with what follows it, and reads the answer. It tells whether there was one: it may be an
+// exchange sends a message with what follows it, and reads the answer. It reports whether there was one: it may be an
 // error of the other node's.
 func (l *lane) exchange(kind byte, request any, content io.Reader, response any) (answered bool, err error) {
 	message, err := encodeMessage(l.buffer, kind, request)
@@ -227,7 +227,7 @@ func (t *Transport) AppendEntries(
 	return err
 }
 
-// isHeartbeat tells whether a message only says that the leader is alive, as raft.NetworkTransport does.
+// isHeartbeat reports whether a message only says that the leader is alive, as raft.NetworkTransport does.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.Term != 0 && args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 &&
 		args.LeaderCommitIndex == 0

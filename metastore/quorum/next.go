@@ -100,14 +100,14 @@ func replaceWiped(s State) Change {
 }
 
 func learn(s State) Change {
-	refused := Change{}
+	rejected := Change{}
 	for _, id := range s.known() {
 		peer := s.Peers[id]
 		server, present := s.server(id)
 		switch {
 		case id == s.Leader:
 		case present && server.Directory != peer.Directory:
-			refused.Reason = fmt.Sprintf("node %d is running twice: directory %s responds at its address, and %s wants to join",
+			rejected.Reason = fmt.Sprintf("node %d is running twice: directory %s responds at its address, and %s wants to join",
 				id, server.Directory, peer.Directory)
 		case present:
 		case s.leaderWithoutDirectory():
@@ -118,7 +118,7 @@ func learn(s State) Change {
 			return Change{Kind: Learn, ID: id, Directory: peer.Directory, Reason: "it has requested to join as an observer"}
 		}
 	}
-	return refused
+	return rejected
 }
 
 // promote gives a vote to a wanted voter that has caught up. Two voters are worse than one, as either can stop the

@@ -51,7 +51,7 @@ func NewBallast(inner vfs.FS, path string, bytes int64, logger *slog.Logger, onF
 // FS is the file system that databases should be opened on.
 func (b *Ballast) FS() vfs.FS { return b.outer }
 
-// Full tells whether the disk has been full, and there was no room for a new ballast since then.
+// Full reports whether the disk has been full, and there was no room for a new ballast since then.
 func (b *Ballast) Full() bool { return b.full.Load() }
 
 // release makes room. It works on the inner file system, because the outer one waits for it.

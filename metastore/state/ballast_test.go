@@ -36,8 +36,8 @@ func (d *fullDisk) MaybeError(op errorfs.Op) error {
 	return &fs.PathError{Op: "write", Path: op.Path, Err: d.reason}
 }
 
-// refuse has nothing written whether the ballast is there or not.
-func (d *fullDisk) refuse(do func() error) error {
+// reject has nothing written whether the ballast is there or not.
+func (d *fullDisk) reject(do func() error) error {
 	d.none.Store(true)
 	defer d.none.Store(false)
 	return do()
@@ -49,7 +49,7 @@ func TestCR08AFullDiskTakesTheBallastInsteadOfTheDatabase(t *testing.T) {
 	fillsUp(t, syscall.ENOSPC)
 }
 
-func TestF43AQuotaFillsLikeADisk(t *testing.T) { fillsUp(t, syscall.EDQUOT) }
+func TestAQuotaFillsLikeADisk(t *testing.T) { fillsUp(t, syscall.EDQUOT) }
 
 func fillsUp(t *testing.T, reason error) {
 	disk := &fullDisk{mem: vfs.NewMem(), reason: reason}
@@ -74,7 +74,7 @@ func fillsUp(t *testing.T, reason error) {
 		t.Errorf("the ballast: %v; the node was told %d times, full: %t", err, fires, ballast.Full())
 	}
 	disk.full.Store(false)
-	if err := disk.refuse(func() error { return ballast.Refill(t.Context()) }); !errors.Is(err, syscall.ENOSPC) {
+	if err := disk.reject(func() error { return ballast.Refill(t.Context()) }); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("the ballast is made anew without room: %v", err)
 	}
 	if err := ballast.Refill(t.Context()); err != nil || ballast.Full() {

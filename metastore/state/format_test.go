@@ -11,7 +11,7 @@ import (
 // released is the format of the first release, by its number in the names of Pebble's files.
 const released = "024"
 
-func TestF44TheFormatIsTheOneOfTheFirstRelease(t *testing.T) {
+func TestTheFormatIsTheOneOfTheFirstRelease(t *testing.T) {
 	for _, older := range []pebble.FormatMajorVersion{0, pebble.FormatMinSupported, pebble.FormatColumnarBlocks, format} {
 		mem := vfs.NewMem()
 		if older > 0 { // else it is a new one

@@ -72,7 +72,7 @@ func (k *Keyspace) seek(move func(*pebble.Iterator) bool) (key, value []byte, er
 	return append([]byte{}, iterator.Key()[1:]...), append([]byte{}, stored...), nil
 }
 
-// Any tells whether a range has a key at all.
+// Any reports whether a range has a key at all.
 func (k *Keyspace) Any(part Range) (found bool, err error) {
 	iterator, err := k.iterate(part)
 	if err != nil {

@@ -63,7 +63,7 @@ func (d *troubled) fill() error {
 
 // A flush that cannot be done is tried again without haste, the log has a line a minute, and whoever asks is told. Once it
 // can be done, the commits that waited go on.
-func TestF33AFlushThatCannotBeDone(t *testing.T) {
+func TestAFlushThatCannotBeDone(t *testing.T) {
 	for _, reason := range []error{syscall.EMFILE, syscall.ENOSPC, syscall.EDQUOT} {
 		t.Run(reason.Error(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestF33AFlushThatCannotBeDone(t *testing.T) {
 }
 
 // A disk that fails under the metadata is the end of the node, as there is no other.
-func TestF33AFlushOnADiskThatFails(t *testing.T) {
+func TestAFlushOnADiskThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openTroubled(t, syscall.EIO)
 		d.on.Store(true)

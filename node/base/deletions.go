@@ -55,6 +55,6 @@ func (m *Metadata) deletionOf(id kafka.TopicIDPartition) storage.Deletion {
 		_, awaited := deleted.Awaits(id.Partition, m.Config.NodeID)
 		return storage.Deletion{Deleted: true, Park: awaited, Index: deleted.Index, FirstEpoch: deleted.Topic.FirstEpoch}
 	}
-	topic, _ := img.HeadingByID(id.ID)
+	topic, _ := img.TopicInfoByID(id.ID)
 	return storage.Deletion{FirstEpoch: topic.FirstEpoch, FormerNames: topic.FormerNames}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-func TestF189ANodeWithSCRAMStoresTheSecretForSalts(t *testing.T) {
+func TestANodeWithSCRAMStoresTheSecretForSalts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg, err := config.Load(config.Sources{DataDir: "data", Set: []string{
 			"listeners=SASL_PLAINTEXT://127.0.0.1:9092", "sasl.enabled.mechanisms=SCRAM-SHA-512",

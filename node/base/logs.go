@@ -120,7 +120,7 @@ func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {
 	}
 }
 
-// hasPartitions tells whether the metadata has any partition of this broker: a new one has none.
+// hasPartitions reports whether the metadata has any partition of this broker: a new one has none.
 func (m *Metadata) hasPartitions() bool {
 	for topic := range m.Meta.Image().Topics() {
 		for i := range topic.Partitions {

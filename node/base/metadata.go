@@ -83,7 +83,7 @@ const LockName = ".lock"
 // OpenMetadata takes the metadata directory, opens its two databases and waits until every command that was ever
 // acknowledged is applied. An empty directory begins a new cluster.
 func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) (*Metadata, error) {
-	if err := options.refuse(); err != nil {
+	if err := options.reject(); err != nil {
 		return nil, err
 	}
 	misconfigured := options.Config.CheckQuorum()

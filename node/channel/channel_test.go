@@ -300,7 +300,7 @@ func TestAnEmptyFileOfCAsDoesNotStandForThoseOfTheMachine(t *testing.T) {
 	}, "listener.name.ssl.ssl.client.auth=none")
 }
 
-func TestF168IgnoredVersionsAreLogged(t *testing.T) {
+func TestIgnoredVersionsAreLogged(t *testing.T) {
 	atDoor(t, func(d *door) {
 		if !works(d.connect(d.as(d.ca.Issue("c")))) {
 			d.t.Error("the client is rejected")
@@ -309,7 +309,7 @@ func TestF168IgnoredVersionsAreLogged(t *testing.T) {
 	}, "ssl.enabled.protocols=TLSv1.2,TLSv1.1")
 }
 
-func TestF169TheCommonNameCountsWithoutAlternativeDNSNames(t *testing.T) {
+func TestTheCommonNameCountsWithoutAlternativeDNSNames(t *testing.T) {
 	atDoor(t, func(d *door) {
 		limited := certtest.Template("limited")
 		limited.IsCA, limited.KeyUsage, limited.PermittedDNSDomains = true, x509.KeyUsageCertSign, []string{"example.com"}

@@ -52,7 +52,7 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 	return altered, notes
 }
 
-// ActsWhenAltered tells whether a running node follows a change of a setting. Tools may alter config.providers, as in
+// ActsWhenAltered reports whether a running node follows a change of a setting. Tools may alter config.providers, as in
 // Kafka, but only its value at the start acts: no request must get a node to read a file.
 func ActsWhenAltered(setting settings.Setting) bool {
 	return setting.Effect == settings.Acts && !setting.ReadOnly && setting.Name != properties.ProvidersSetting

@@ -390,7 +390,7 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, c.Server.Validate(), c.validateSASL())...)
 }
 
-// splits tells whether an address is HOST:PORT with a port that exists.
+// splits reports whether an address is HOST:PORT with a port that exists.
 func splits(address string) bool {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -400,13 +400,13 @@ func splits(address string) bool {
 	return err == nil
 }
 
-// unspecified tells whether a host stands for all addresses of a machine, to which clients cannot connect.
+// unspecified reports whether a host stands for all addresses of a machine, to which clients cannot connect.
 func unspecified(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && address.Unmap().IsUnspecified()
 }
 
-// loopback tells whether only this machine reaches a listener.
+// loopback reports whether only this machine reaches a listener.
 func loopback(host string) bool {
 	if host == "localhost" {
 		return true

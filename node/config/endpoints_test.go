@@ -23,27 +23,27 @@ func TestWhatClientsAreTold(t *testing.T) {
 	single, cluster := []HostPort{{"", 5}, {"", 6}, {"", 7}, {"c", 1}}, []HostPort{{"m", 5}, {"m", 6}, {"h", 7}, {"c", 1}}
 	others := " process.roles=broker controller.quorum.voters=2@b:9093"
 	for _, test := range []struct {
-		name     string
-		cfg      Config
-		several  bool
-		told     []HostPort
-		unnamed  bool // the machine has no name
-		refusals string
+		name       string
+		cfg        Config
+		several    bool
+		told       []HostPort
+		unnamed    bool // the machine has no name
+		rejections string
 	}{
 		{name: "a single node", cfg: set(t, strings.Fields(words)...), told: single},
 		{name: "a single node without a name", cfg: set(t, strings.Fields(words)...), told: single, unnamed: true},
 		{name: "a broker of a cluster", cfg: set(t, strings.Fields(words+others)...), told: cluster},
 		{name: "a single node that others have joined", cfg: set(t, strings.Fields(words)...), several: true, told: cluster},
 		{name: "a broker of a cluster without a name", cfg: set(t, strings.Fields(words+others)...), unnamed: true,
-			refusals: "add PLAINTEXT://HOST:5 to advertised.listeners"},
+			rejections: "add PLAINTEXT://HOST:5 to advertised.listeners"},
 	} {
 		named := machine
 		if test.unnamed {
 			named = func() (string, error) { return "", errors.New("no name") }
 		}
 		told, err := test.cfg.Endpoints(listening, test.several, named)
-		if diff := cmp.Diff(test.told, told); diff != "" || (err != nil) != (test.refusals != "") ||
-			err != nil && !strings.Contains(err.Error(), test.refusals) {
+		if diff := cmp.Diff(test.told, told); diff != "" || (err != nil) != (test.rejections != "") ||
+			err != nil && !strings.Contains(err.Error(), test.rejections) {
 			t.Errorf("%s: %v: %s", test.name, err, diff)
 		}
 	}

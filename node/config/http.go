@@ -20,7 +20,7 @@ type HTTPAccess struct {
 	MetricsLogin bool
 }
 
-// HTTPOnLoopback tells whether only this machine reaches the HTTP listener.
+// HTTPOnLoopback reports whether only this machine reaches the HTTP listener.
 func (c Config) HTTPOnLoopback() bool {
 	host, _, _ := net.SplitHostPort(c.HTTPListener)
 	return loopback(host)

@@ -51,9 +51,9 @@ func looksLikeSetting(name string) bool {
 	return regexp.MustCompile(`^[\w-]+(\.[\w-]+)+$`).MatchString(name)
 }
 
-// refuseZooKeeper stops a new node whose cluster is defined by ZooKeeper alone. Each of its brokers would begin a
+// rejectZooKeeper stops a new node whose cluster is defined by ZooKeeper alone. Each of its brokers would begin a
 // cluster of its own, and clients would find a part of the records in each.
-func (r *reader) refuseZooKeeper(cfg *Config) {
+func (r *reader) rejectZooKeeper(cfg *Config) {
 	given := r.settings.zooKeeper
 	if !slices.ContainsFunc(given, func(a assignment) bool { return a.name == "zookeeper.connect" }) ||
 		slices.ContainsFunc([]string{rolesSetting, votersSetting, serversSetting}, r.isSet) || hasData(cfg) {

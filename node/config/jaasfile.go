@@ -41,7 +41,7 @@ func (r saslReader) fileOptions(mechanism string) (options map[string]string, ok
 	for _, entry := range section {
 		if mechanism != login.OAuthBearer && !strings.HasPrefix(entry.Module, kafkaModules) &&
 			!strings.HasSuffix(entry.Module, ".Krb5LoginModule") {
-			r.refuse(mechanism, jaasSetting, "JAAS file %s: listener %s: firn does not load Java classes: use only Kafka's "+
+			r.reject(mechanism, jaasSetting, "JAAS file %s: listener %s: firn does not load Java classes: use only Kafka's "+
 				"own login modules, with their full names", r.reader.loginFile.name, r.listener)
 			return nil, false
 		}

@@ -21,22 +21,22 @@ func writeFile(t *testing.T, name, text string) string {
 func TestAJAASFileGivesTheLogins(t *testing.T) {
 	const all, own = "KafkaServer { " + plainModule + `username="n" password="p" user_a="all"; };`,
 		"a.KafkaServer { " + plainModule + `username="n" password="p" user_a="own"; };`
-	for _, test := range []struct{ file, setting, password, refusal string }{
+	for _, test := range []struct{ file, setting, password, rejection string }{
 		{file: all, password: "all"},
 		{file: all + own, password: "own"},
 		{file: all, setting: plainModule + `username="n" password="p" user_a="setting";`, password: "setting"},
 		{file: "broken", setting: plainModule + `username="n" password="p" user_a="setting";`, password: "setting"},
-		{file: "broken", refusal: "is expected in line 1"},
-		{file: "KafkaClient { " + plainModule + `user_a="x"; };`, refusal: "has no users"},
-		{file: "KafkaServer { com.example.Guard required; " + plainModule + `user_a="x"; };`, refusal: "does not load Java classes"},
+		{file: "broken", rejection: "is expected in line 1"},
+		{file: "KafkaClient { " + plainModule + `user_a="x"; };`, rejection: "has no users"},
+		{file: "KafkaServer { com.example.Guard required; " + plainModule + `user_a="x"; };`, rejection: "does not load Java classes"},
 	} {
 		sources := withSASL("sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
 			"sasl.jaas.config="+test.setting)
 		file := writeFile(t, filepath.Join(t.TempDir(), "jaas.conf"), test.file)
 		sources.Environ = []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + file}
 		cfg, err := Load(sources)
-		if test.refusal != "" {
-			if err == nil || !strings.Contains(err.Error(), test.refusal) {
+		if test.rejection != "" {
+			if err == nil || !strings.Contains(err.Error(), test.rejection) {
 				t.Errorf("%+v: %v", test, err)
 			}
 		} else if err != nil || string(cfg.SASL.Listeners["A"].Passwords["a"]) != test.password || cfg.SASL.ToBrokers.User != "n" {

@@ -39,7 +39,7 @@ func (s *Settings) fitMemory(bytes int64) {
 	}
 }
 
-// number is what a source sets, or 0. Settings.judge tells whether it is allowed.
+// number is what a source sets, or 0. Settings.judge reports whether it is allowed.
 func (s *Settings) number(name string) int64 {
 	number, err := settings.ParseLong(s.values[name].text)
 	if err != nil {

@@ -63,7 +63,7 @@ func (s *Settings) noteStrays(listeners []string) {
 	}
 }
 
-// reaches tells whether a listener looks for a setting under a name.
+// reaches reports whether a listener looks for a setting under a name.
 func reaches(name, listener string) bool {
 	key, found := strings.CutPrefix(name, listenerPrefix(listener))
 	mechanism, rest, _ := strings.Cut(key, ".")
@@ -76,14 +76,14 @@ func reaches(name, listener string) bool {
 	return found && known
 }
 
-// UsesTLS tells whether the node takes or makes connections with TLS.
+// UsesTLS reports whether the node takes or makes connections with TLS.
 func (c Config) UsesTLS() bool {
 	own, _ := c.ControllerListener()
 	return own != nil && own.TLS || !c.Alone() && c.Quorum.ToControllers.TLS ||
 		slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS })
 }
 
-// authenticates tells whether a listener takes only clients that show who they are.
+// authenticates reports whether a listener takes only clients that show who they are.
 func (s *Settings) authenticates(l Listener) bool {
 	clientAuth, _ := s.OfListener(l.Name, "", "ssl.client.auth")
 	return l.SASL || l.TLS && clientAuth == "required"

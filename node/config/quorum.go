@@ -25,7 +25,7 @@ type Quorum struct {
 	AutoJoin bool
 	// Listener is where other nodes reach this one's controller: the first of controller.listener.names that is among
 	// listeners, nil without. Its Advertised address is that of advertised.listeners, else the node's own among Voters,
-	// else nil. See Config.ControllerListener, which tells whether to open it.
+	// else nil. See Config.ControllerListener, which reports whether to open it.
 	Listener *Listener
 	// ToControllers has name and protocol of the listener over which this node reaches controllers: the first of
 	// controller.listener.names. It is zero where that is PLAINTEXT.
@@ -58,7 +58,7 @@ type Voter struct {
 	Address string
 }
 
-// Alone tells whether the settings count on no other node. Such a node asks nobody before it begins a cluster.
+// Alone reports whether the settings count on no other node. Such a node asks nobody before it begins a cluster.
 func (c Config) Alone() bool {
 	q := c.Quorum
 	switch {
@@ -107,7 +107,7 @@ func (c Config) Apart() Config {
 	return c
 }
 
-// leadsHere tells whether the address of a controller is surely this node's own. Without a controller listener there
+// leadsHere reports whether the address of a controller is surely this node's own. Without a controller listener there
 // can be no other one that this node forms a cluster with.
 func (c Config) leadsHere(server string) bool {
 	listener := c.Quorum.Listener

@@ -83,7 +83,7 @@ func parseVoter(text string) (Voter, error) {
 	return Voter{ID: kafka.BrokerID(number), Address: address}, checkAddress(text, address, form)
 }
 
-// checkAddress tells whether other nodes could connect to an address, which is a part of an entry.
+// checkAddress reports whether other nodes could connect to an address, which is a part of an entry.
 func checkAddress(entry, address, form string) error {
 	host, port, err := net.SplitHostPort(address)
 	number, numberErr := strconv.ParseUint(port, 10, 16)
@@ -160,7 +160,7 @@ func (r *reader) controllerListener(
 	}
 }
 
-// checkController tells whether nodes can talk over a controller's listener. As in Kafka its protocol is PLAINTEXT
+// checkController reports whether nodes can talk over a controller's listener. As in Kafka its protocol is PLAINTEXT
 // unless a map is set.
 func (r *reader) checkController(name string, protocols map[string]string) error {
 	if _, explicit := r.lookup(protocolsSetting); explicit && protocols[name] == "" {
@@ -192,7 +192,7 @@ func (r *reader) clientMistakes(cfg *Config, clients []endpoint) {
 	}
 }
 
-// checkOwnAddress tells whether the others would look for this controller where it listens for clients.
+// checkOwnAddress reports whether the others would look for this controller where it listens for clients.
 func (q *Quorum) checkOwnAddress(node kafka.BrokerID, client endpoint) error {
 	own := slices.IndexFunc(q.Voters, func(v Voter) bool { return v.ID == node })
 	if own < 0 || q.Listener == nil || q.Listener.Address == client.address() {

@@ -19,8 +19,8 @@ func rebalanceRows(c *Config) []row {
 	}
 }
 
-// refuseThoseOfTheCluster keeps a node from starting with a setting that only acts in the metadata.
-func (r *reader) refuseThoseOfTheCluster() {
+// rejectThoseOfTheCluster keeps a node from starting with a setting that only acts in the metadata.
+func (r *reader) rejectThoseOfTheCluster() {
 	for _, name := range []string{settings.CordonedBrokers, settings.ReassignNote} {
 		if r.text(name) != "" {
 			r.fail(fmt.Errorf("%s is managed by firn broker drain and firn reassign while the cluster runs: remove it from "+

@@ -139,14 +139,14 @@ func (r saslReader) text(mechanism, key string) string {
 	return value
 }
 
-func (r saslReader) refuse(mechanism, key, format string, args ...any) {
+func (r saslReader) reject(mechanism, key, format string, args ...any) {
 	r.failAt(r.reader.settings.NameAt(r.listener, mechanism, key), fmt.Errorf(format, args...))
 }
 
 func (r saslReader) fill(mechanism string, rows ...row) {
 	for _, row := range rows {
 		if err := row.set(r.text(mechanism, row.name)); err != nil {
-			r.refuse(mechanism, row.name, "%w", err)
+			r.reject(mechanism, row.name, "%w", err)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 	config := login.Config{FailureDelay: failureDelay, MaxSession: map[string]time.Duration{}}
 	r.fill("", row{"sasl.server.max.receive.size", into(&config.MaxFrameBytes, integer)})
 	if config.MaxFrameBytes < leastRequestBytes {
-		r.refuse("", "sasl.server.max.receive.size", "no client could authenticate: must be at least %d", leastRequestBytes)
+		r.reject("", "sasl.server.max.receive.size", "no client could authenticate: must be at least %d", leastRequestBytes)
 	}
 	known := knownMechanisms()
 	others := slices.DeleteFunc(slices.Clone(mechanisms), func(m string) bool { return m == "GSSAPI" })
@@ -187,7 +187,7 @@ func (r saslReader) loginsBy(mechanisms []string, failureDelay time.Duration) lo
 		mechanisms = others
 	}
 	if len(mechanisms) == 0 || slices.ContainsFunc(mechanisms, func(m string) bool { return !slices.Contains(known, m) }) {
-		r.refuse("", mechanismsSetting, "listener %s requires one or more of %s, and no others: firn does not support "+
+		r.reject("", mechanismsSetting, "listener %s requires one or more of %s, and no others: firn does not support "+
 			"Kerberos (GSSAPI)",
 			r.listener, strings.Join(known, ", "))
 		return config
@@ -218,7 +218,7 @@ func (r saslReader) options(mechanism string) (options map[string]string, ok boo
 		err = errors.New("firn does not load Java classes: use one of Kafka's own login modules, with its full name")
 	}
 	if err != nil {
-		r.refuse(mechanism, jaasSetting, "%w", err)
+		r.reject(mechanism, jaasSetting, "%w", err)
 	}
 	return entry.Options, err == nil
 }
@@ -243,7 +243,7 @@ func (r saslReader) passwords() map[string]login.Secret {
 		}
 	}
 	if ok && len(passwords) == 0 {
-		r.refuse(login.Plain, jaasSetting, "listener %s offers PLAIN but has no users for it%s: set %s", r.listener,
+		r.reject(login.Plain, jaasSetting, "listener %s offers PLAIN but has no users for it%s: set %s", r.listener,
 			r.reader.loginHint, r.entry(login.Plain, `user_NAME="PASSWORD"`))
 	}
 	return passwords
@@ -254,7 +254,7 @@ func (r saslReader) client(setting string, own *login.Config) *login.Client {
 	mechanism := strings.ToUpper(r.text("", setting))
 	if !slices.Contains([]string{login.ScramSHA512, login.ScramSHA256, login.Plain}, mechanism) ||
 		own != nil && !slices.Contains(own.Mechanisms, mechanism) {
-		r.refuse("", setting, "nodes authenticate to each other on %s: it must be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, "+
+		r.reject("", setting, "nodes authenticate to each other on %s: it must be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, "+
 			"and be listed in %s", r.listener, mechanismsSetting)
 		return nil
 	}
@@ -262,7 +262,7 @@ func (r saslReader) client(setting string, own *login.Config) *login.Client {
 	client := &login.Client{Mechanism: mechanism, User: options["username"], Password: login.Secret(options["password"])}
 	if ok && (client.User == "" || client.Password == "") {
 		ok = false
-		r.refuse(mechanism, jaasSetting, "this node has no credentials to authenticate to other nodes%s: set %s",
+		r.reject(mechanism, jaasSetting, "this node has no credentials to authenticate to other nodes%s: set %s",
 			r.reader.loginHint,
 			r.entry(mechanism, `username="NAME" password="PASSWORD"`))
 	}

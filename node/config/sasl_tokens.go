@@ -30,7 +30,7 @@ func (r saslReader) tokens() *login.TokenConfig {
 		row{prefix + "sub.claim.name", into(&c.SubjectClaim, text)})
 	need := func(ok bool, key, why string) {
 		if !ok {
-			r.refuse(login.OAuthBearer, prefix+key, "%s", why)
+			r.reject(login.OAuthBearer, prefix+key, "%s", why)
 		}
 	}
 	need(len(c.Audiences) > 0 || anyAudience, "expected.audience", "tokens issued for any other service would be "+
@@ -66,7 +66,7 @@ func (r saslReader) issuerTLS() *tls.Config {
 		return value
 	})
 	if err != nil {
-		r.refuse(login.OAuthBearer, jaasSetting, "%w", err)
+		r.reject(login.OAuthBearer, jaasSetting, "%w", err)
 	}
 	return config
 }

@@ -20,7 +20,7 @@ const hidden = "[hidden]"
 // String keeps the values, among which are passwords, out of whatever prints a Config.
 func (s *Settings) String() string { return hidden }
 
-// Provided tells whether a config provider gave some of a setting's value. It is then hidden like a password.
+// Provided reports whether a config provider gave some of a setting's value. It is then hidden like a password.
 func (s *Settings) Provided(name string) bool { return len(s.values[name].pieces) > 0 }
 
 // Hides reports whether a setting that is no password has a value that must not be shown: one from a config provider,
@@ -44,7 +44,7 @@ func hasURLCredentials(text string) bool {
 	return regexp.MustCompile(`(?i)` + userInfo + `|` + parameter).MatchString(text)
 }
 
-// LiesElsewhere tells whether the value of a setting comes from a file or a config provider.
+// LiesElsewhere reports whether the value of a setting comes from a file or a config provider.
 func (s *Settings) LiesElsewhere(name string) bool { return s.values[name].reread != nil }
 
 // Reread is the value of a setting by what its file, or those of its config providers, hold at the moment.

@@ -120,8 +120,8 @@ func (s *Settings) accept(a assignment, all []assignment) error {
 	return nil
 }
 
-// leftBlank tells whether a security setting that cannot be empty is, as templates of containers leave them. That is no
-// word on it: it must not take back what another source, or the setting of all listeners, demands.
+// leftBlank reports whether a security setting that cannot be empty is, as templates of containers leave them. That is
+// no word on it: it must not take back what another source, or the setting of all listeners, demands.
 func leftBlank(setting settings.Setting, value string) bool {
 	return strings.TrimSpace(value) == "" && setting.ValidateBroker("") != nil && slices.ContainsFunc([]string{
 		"ssl.", "sasl.", "security.inter.broker.protocol", "connections.max.reauth.ms", "allow.everyone.if.no.acl.found",
@@ -155,7 +155,7 @@ func (s *Settings) judge() error {
 const notSupported = "firn does not load Java classes, and ignoring this setting could admit unauthorized clients; " +
 	"remove it"
 
-// harmless tells whether a security setting says what holds anyway: nothing, or Kafka's default.
+// harmless reports whether a security setting says what holds anyway: nothing, or Kafka's default.
 func harmless(setting settings.Setting, value string) bool {
 	if setting.Effect != settings.Refused {
 		return false

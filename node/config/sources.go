@@ -134,7 +134,8 @@ func ownName(name string) string {
 	return settings.Prefix + name
 }
 
-// notForNode tells whether a variable steers something else: Java and the scripts of Kafka's images, or firn's clients.
+// notForNode reports whether a variable steers something else: Java and the scripts of Kafka's images, or firn's
+// clients.
 func notForNode(variable string) bool {
 	switch variable {
 	case "FIRN_SSE_C_KEY_FILE": // the object store reads it, as it does its credentials

@@ -32,8 +32,8 @@ func TestPropertiesFile(t *testing.T) {
 	}
 }
 
-// TestF20APropertiesFileIsReadAsEditorsSaveIt: with a byte order mark, in UTF-16, or in Latin-1 as Java reads it.
-func TestF20APropertiesFileIsReadAsEditorsSaveIt(t *testing.T) {
+// TestAPropertiesFileIsReadAsEditorsSaveIt: with a byte order mark, in UTF-16, or in Latin-1 as Java reads it.
+func TestAPropertiesFileIsReadAsEditorsSaveIt(t *testing.T) {
 	const text = "num.partitions=3\r\nbroker.rack=caf\u00e9\r\n"
 	wide := func(order binary.AppendByteOrder) (data []byte) {
 		for _, unit := range utf16.Encode([]rune(text)) {

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-func TestF188AURLWithCredentialsIsNeverShown(t *testing.T) {
+func TestAURLWithCredentialsIsNeverShown(t *testing.T) {
 	const store, keys = "firn.object.store", "sasl.oauthbearer.jwks.endpoint.url"
 	for _, c := range []struct {
 		name, value string

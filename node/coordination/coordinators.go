@@ -53,7 +53,7 @@ type Options struct {
 	ProducerIDs  *txn.ProducerIDs
 	// StreamsGroups returns the settings of streams groups as of an image.
 	StreamsGroups func(*image.Image) config.StreamsGroups
-	// Verifies tells whether coordinators know of a transaction before a partition takes its records.
+	// Verifies reports whether coordinators know of a transaction before a partition takes its records.
 	Verifies func() bool
 	Now      func() time.Time // the wall clock
 }

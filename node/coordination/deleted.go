@@ -63,7 +63,7 @@ func hasSuccessor(img *image.Image, deleted *image.DeletedTopic) bool {
 			return true
 		}
 	}
-	_, exists := img.Heading(deleted.Topic.Name)
+	_, exists := img.TopicInfo(deleted.Topic.Name)
 	return exists
 }
 
@@ -72,7 +72,7 @@ func hasSuccessor(img *image.Image, deleted *image.DeletedTopic) bool {
 func dropsDeletedTopic(img *image.Image, delta image.Delta) bool {
 	return slices.ContainsFunc(delta.DeletedChanged, func(id kafka.TopicID) bool {
 		_, deleted := img.Deleted(id)
-		_, exists := img.HeadingByID(id)
+		_, exists := img.TopicInfoByID(id)
 		return !deleted && !exists
 	})
 }

@@ -53,7 +53,7 @@ func (m markers) Write(ctx context.Context, list []txn.Marker) []error {
 			errs[i] = kafka.UnknownTopicOrPartition
 			continue
 		}
-		topic, _ := img.Heading(tp.Topic)
+		topic, _ := img.TopicInfo(tp.Topic)
 		topics[i] = topic.ID
 		if partition.Leader == kafka.NoBroker {
 			errs[i] = fmt.Errorf("%s: %w", tp, kafka.LeaderNotAvailable)
@@ -168,7 +168,7 @@ func (m markers) awaitNewest(ctx context.Context) error {
 	return m.metadata.WaitReady(ctx)
 }
 
-// exists tells whether there is a partition, of just that topic if its id is known.
+// exists reports whether there is a partition, of just that topic if its id is known.
 func (m markers) exists(tp kafka.TopicPartition, topic kafka.TopicID) bool {
 	img := m.metadata.Image()
 	if topic.IsZero() {

@@ -25,7 +25,7 @@ func (s sources) Commits(name string) (all []group.Committed, err error) {
 			return nil, err
 		}
 		for _, commits := range topics {
-			topic, _ := img.HeadingByID(commits.TopicID)
+			topic, _ := img.TopicInfoByID(commits.TopicID)
 			for _, o := range commits.Offsets {
 				p, found := img.PartitionByID(kafka.TopicIDPartition{ID: topic.ID, Partition: o.Partition})
 				switch {
@@ -52,7 +52,7 @@ func (s sources) Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.Leader
 	if len(img.Attachments()) == 0 {
 		return false
 	}
-	topic, _ := img.Heading(tp.Topic)
+	topic, _ := img.TopicInfo(tp.Topic)
 	p, found := img.Partition(tp)
 	return found && topic.Attached() && (p.Tier == nil || offset > p.Tier.End || epoch > p.Epoch)
 }

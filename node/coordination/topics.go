@@ -12,17 +12,17 @@ import (
 type topics struct{ image *image.Image }
 
 // Named implements consumer.Topics.
-func (t *topics) Named(name string) (consumer.Topic, bool) { return topicOf(t.image.Heading(name)) }
+func (t *topics) Named(name string) (consumer.Topic, bool) { return topicOf(t.image.TopicInfo(name)) }
 
 // WithID implements consumer.Topics.
 func (t *topics) WithID(id kafka.TopicID) (consumer.Topic, bool) {
-	return topicOf(t.image.HeadingByID(id))
+	return topicOf(t.image.TopicInfoByID(id))
 }
 
 // Names implements consumer.Topics.
 func (t *topics) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for topic := range t.image.Headings() {
+		for topic := range t.image.TopicInfos() {
 			if !yield(topic.Name) {
 				return
 			}
@@ -30,7 +30,7 @@ func (t *topics) Names() iter.Seq[string] {
 	}
 }
 
-func topicOf(topic image.Heading, exists bool) (consumer.Topic, bool) {
+func topicOf(topic image.TopicInfo, exists bool) (consumer.Topic, bool) {
 	if !exists {
 		return consumer.Topic{}, false
 	}

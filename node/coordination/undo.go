@@ -40,7 +40,7 @@ type undo struct {
 }
 
 type unreadTopic struct {
-	topic image.Heading
+	topic image.TopicInfo
 	err   error
 }
 
@@ -64,7 +64,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 		clear(u.byTopic)
 		clear(u.unread)
 		clear(u.ends)
-		for topic := range img.Headings() {
+		for topic := range img.TopicInfos() {
 			if topic.FirstEpoch > 0 || img.Index >= recoveredIndex {
 				changed = append(slices.Clip(changed), topic.ID)
 			}
@@ -82,7 +82,7 @@ func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 		delete(u.byTopic, id)
 		delete(u.unread, id)
 		delete(u.ends, id)
-		if topic, exists := img.HeadingByID(id); exists {
+		if topic, exists := img.TopicInfoByID(id); exists {
 			u.load(topic)
 			sweep = sweep || len(delta.TopicsCreated) > 0 || delta.Reset || u.waits(id)
 		}
@@ -125,7 +125,7 @@ func (u *undo) publish() {
 	u.returned.Store(returned)
 }
 
-func (u *undo) load(topic image.Heading) {
+func (u *undo) load(topic image.TopicInfo) {
 	groups, err := u.store.SavedOffsets(topic.ID)
 	ends := group.Ends{Topic: topic.Name, TopicID: topic.ID}
 	if err == nil {
@@ -154,7 +154,7 @@ func (u *undo) Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool) {
 	img := u.store.Image()
 	if !id.IsZero() {
 		_, deleted := img.Deleted(id)
-		_, returned := img.HeadingByID(id)
+		_, returned := img.TopicInfoByID(id)
 		return id, deleted || returned
 	}
 	newest := uint64(0)
@@ -176,7 +176,7 @@ func (u *undo) Returning() (names []string) {
 		return nil
 	}
 	for deleted := range applied.DeletedTopics() {
-		if topic, exists := latest.HeadingByID(deleted.Topic.ID); exists {
+		if topic, exists := latest.TopicInfoByID(deleted.Topic.ID); exists {
 			names = append(names, topic.Name)
 		}
 	}

@@ -69,7 +69,7 @@ func (t *target) takeAttached(source kafka.UUID, topics []command.AttachedTopic)
 		Cluster: source, Revision: stored.Revision, Current: stored.Current, Topics: topics,
 	})
 	for i := 0; i < len(topics) && err == nil; i++ { // FollowSource keeps the replica's own settings of a known topic
-		if topic, _ := t.image().HeadingByID(topics[i].ID); topic.Source == source {
+		if topic, _ := t.image().TopicInfoByID(topics[i].ID); topic.Source == source {
 			err = t.apply(alterations(command.ResourceTopic, topic.Name, topic.Configs, topics[i].Configs)...)
 		}
 	}

@@ -44,7 +44,7 @@ func (r *restoration) build(ctx context.Context) error {
 	return parts.Stop(ctx)
 }
 
-// sharesMetadata tells whether other nodes than this one ought to vote on its metadata.
+// sharesMetadata reports whether other nodes than this one ought to vote on its metadata.
 func sharesMetadata(img *image.Image, node kafka.BrokerID) bool {
 	return slices.ContainsFunc(img.Voters, func(voter image.Voter) bool { return voter.ID != node })
 }
@@ -132,7 +132,7 @@ func (r *restoration) fitPlan(b *base.Base) {
 	r.limits = r.plan.ProtectHistory(target, r.files.Now().UnixMilli())
 }
 
-// checkTarget tells whether the cluster in the directories can take what is to come.
+// checkTarget reports whether the cluster in the directories can take what is to come.
 func (r *restoration) checkTarget(img *image.Image) error {
 	r.cluster = img.ClusterID
 	if r.cluster == r.plan.Cluster {
@@ -144,7 +144,7 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		if err := checkDetached(img, append([]kafka.UUID{r.plan.Cluster}, topic.Origins...)); err != nil {
 			return err
 		}
-		switch own, exists := img.Heading(topic.Name); {
+		switch own, exists := img.TopicInfo(topic.Name); {
 		case r.unfinished != nil && slices.Contains(r.unfinished.Topics, topic.Name):
 			continue // the node has not run since these checks passed
 		case exists && own.ID == topic.ID:

@@ -75,7 +75,7 @@ func TestLinksArePausedAlsoIfTheyExist(t *testing.T) {
 }
 
 func TestASealedCopyIsPausedAndAPromotionKeepsItsEpochs(t *testing.T) {
-	topic := image.Heading{Link: &image.TopicLink{State: image.LinkCopying, Revision: 7}}
+	topic := image.TopicInfo{Link: &image.TopicLink{State: image.LinkCopying, Revision: 7}}
 	change := func(link *image.TopicLink, ends ...int64) command.LinkChange {
 		var commands []command.Command
 		if err := recording(image.Empty(), nil, &commands).takeLinkState(topic, link, ends); err != nil {

@@ -45,13 +45,13 @@ func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic 
 	for i := range ends {
 		ends[i] = topic.Partitions[i].End
 	}
-	restored, _ := b.Meta.Image().Heading(topic.Name) // it has a new id if it was not tiered
+	restored, _ := b.Meta.Image().TopicInfo(topic.Name) // it has a new id if it was not tiered
 	return restoreTarget(ctx, b, r.plan).takeLinkState(restored, link, ends)
 }
 
 func (c *recovery) takeLinkStates() error {
 	img := c.image()
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if err := c.takeLinkState(topic, c.found.TopicLinks[topic.ID], c.logEnds(topic.ID)); err != nil {
 			return fmt.Errorf("topic %s: %w", topic.Name, err)
 		}
@@ -67,7 +67,7 @@ func (c *recovery) takeLinkStates() error {
 }
 
 // takeLinkState replaces the link state of a topic whose logs continue at ends. A nil link removes it.
-func (t *target) takeLinkState(topic image.Heading, link *image.TopicLink, ends []int64) error {
+func (t *target) takeLinkState(topic image.TopicInfo, link *image.TopicLink, ends []int64) error {
 	change := command.LinkChange{ID: topic.ID, Link: link.Recovered()}
 	if topic.Link != nil {
 		change.Revision = topic.Link.Revision

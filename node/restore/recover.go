@@ -146,11 +146,11 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err != nil {
 		return nil, err
 	}
-	refusal := errors.Join(alive, report.judgeLogs(left.End(), logs), judgeOthers(left.End(), others))
-	if refusal != nil {
-		report.Refused = refusal.Error()
+	rejection := errors.Join(alive, report.judgeLogs(left.End(), logs), judgeOthers(left.End(), others))
+	if rejection != nil {
+		report.Refused = rejection.Error()
 		if options.Execute {
-			return report, refusal
+			return report, rejection
 		}
 		return report, nil
 	}

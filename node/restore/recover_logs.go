@@ -138,7 +138,7 @@ func (c *recovery) warnOfUnproven(protected map[kafka.TopicIDPartition]bool) {
 		}
 	}
 	var names []string
-	for topic := range c.image().Headings() {
+	for topic := range c.image().TopicInfos() {
 		for i, state := range c.logs[topic.ID] {
 			if state == logUnproven && !protected[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}] &&
 				!kafka.IsInternalTopic(topic.Name) && !c.found.Linked(topic.ID) {

@@ -59,7 +59,7 @@ func (c *recovery) takeOffsets() error {
 // the records before it, and others may follow in the next leader epoch. A checkpoint does not show an undo that the
 // survivor has missed together with the deletion, so any later epoch counts unless that undo has set a ceiling.
 func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
-	now, _ := c.image().HeadingByID(topic.ID)
+	now, _ := c.image().TopicInfoByID(topic.ID)
 	before, known := c.survived.TopicByID(topic.ID)
 	if deleted, found := c.survived.Deleted(topic.ID); found {
 		before, known = deleted.Topic, true
@@ -81,7 +81,7 @@ func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 
 // offsetsLog returns the state of a group's partition of __consumer_offsets.
 func (c *recovery) offsetsLog(group string) logState {
-	topic, found := c.image().Heading(kafka.GroupMetadataTopic)
+	topic, found := c.image().TopicInfo(kafka.GroupMetadataTopic)
 	if !found {
 		return logGone
 	}

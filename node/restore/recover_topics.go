@@ -22,13 +22,13 @@ func (c *recovery) deleteOutdated() error {
 	for i := range c.found.Topics {
 		topic := &c.found.Topics[i]
 		names[topic.ID] = topic.Name
-		if other, found := img.Heading(topic.Name); found {
+		if other, found := img.TopicInfo(topic.Name); found {
 			displaced[other.ID] = true
 		} else if other, found := img.Collision(topic.Name); found {
 			displaced[other.ID] = true
 		}
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		name, listed := names[topic.ID]
 		switch attached := topic.Attached(); {
 		case kafka.IsInternalTopic(topic.Name), name == topic.Name && !attached:
@@ -51,7 +51,7 @@ func (c *recovery) deleteOutdated() error {
 func (c *recovery) takeTopics() error {
 	for i := range c.found.Topics {
 		topic := &c.found.Topics[i]
-		before, known := c.image().HeadingByID(topic.ID)
+		before, known := c.image().TopicInfoByID(topic.ID)
 		found := foundTopic(topic)
 		found.Configs = withThrottles(found.Configs, before.Configs)
 		placed, err := c.left.SetTopic(found, c.lost)

@@ -123,7 +123,7 @@ func restoredLog(topic *plan.Topic, index int32, config storage.Config, director
 
 // createTopic makes a topic that had nothing in the bucket: with its settings, and anew, as another topic of that name.
 func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
-	if added, found := b.Meta.Image().Heading(topic.Name); found { // by an interrupted restore
+	if added, found := b.Meta.Image().TopicInfo(topic.Name); found { // by an interrupted restore
 		r.newIDs[topic.ID] = added.ID
 		return nil
 	}

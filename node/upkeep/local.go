@@ -61,8 +61,8 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 // uploadPatience is for how long the cleaner leaves what is sealed to the uploader first.
 const uploadPatience = 5 * time.Minute
 
-// awaitsUpload tells whether the bucket is about to get what it does not have yet. That is not cleaned before: of a key
-// whose newer record lies in a segment that is uploaded later, the bucket would have none meanwhile, and a restore
+// awaitsUpload reports whether the bucket is about to get what it does not have yet. That is not cleaned before: of a
+// key whose newer record lies in a segment that is uploaded later, the bucket would have none meanwhile, and a restore
 // would lose it. Where copies do not get on, since the bucket is away or they are held back on purpose, the disk must
 // not fill with what is superseded.
 func awaitsUpload(segments []storage.SegmentInfo, remoteEnd, now int64) bool {

@@ -96,7 +96,7 @@ func (p *Partitions) tierOf(partition *replica.Partition) *image.TierState {
 	return tier
 }
 
-// isCompacted tells whether the cleaner looks after a partition: after its log, or after its part in the bucket.
+// isCompacted reports whether the cleaner looks after a partition: after its log, or after its part in the bucket.
 func isCompacted(p *replica.Partition) bool { return p.Config().CleanupCompact && !p.Attached() }
 
 // Roll seals the active segment of a log, for the cleaner.

@@ -184,7 +184,7 @@ func remotePart(ctx context.Context, tree *manifest.Tree, item command.Item) ret
 	return part
 }
 
-// follows tells whether another broker leads the partition, or nobody.
+// follows reports whether another broker leads the partition, or nobody.
 func (r *retainedLog) follows() bool {
 	return errors.Is(r.partition.CheckLeader(kafka.NoLeaderEpoch), kafka.NotLeaderOrFollower)
 }

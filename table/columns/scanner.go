@@ -34,7 +34,7 @@ func (s *scanner) begin(value []byte) error {
 	return nil
 }
 
-// end tells whether all of the value was JSON.
+// end reports whether all of the value was JSON.
 func (s *scanner) end() error {
 	if s.peek(); s.failed || s.at < len(s.data) {
 		return fmt.Errorf("the value is %w", jsonscan.Fault(s.data))
@@ -73,7 +73,7 @@ func (s *scanner) take(text string) bool {
 	return true
 }
 
-// enter passes over an opening bracket and tells whether a member follows.
+// enter passes over an opening bracket and reports whether a member follows.
 func (s *scanner) enter(closing byte) bool {
 	if s.at++; s.peek() == closing {
 		s.at++
@@ -82,7 +82,7 @@ func (s *scanner) enter(closing byte) bool {
 	return true
 }
 
-// more passes over what follows a member and tells whether another one comes.
+// more passes over what follows a member and reports whether another one comes.
 func (s *scanner) more(closing byte) bool {
 	c := s.peek()
 	if c != ',' && c != closing {
@@ -119,7 +119,7 @@ func (s *scanner) text() (text []byte, escaped bool) {
 
 func beginsNumber(c byte) bool { return c == '-' || c-'0' <= 9 }
 
-// number reads the number that begins here, and tells whether it is written without fraction and exponent.
+// number reads the number that begins here, and reports whether it is written without fraction and exponent.
 func (s *scanner) number() (text []byte, whole bool) {
 	text = s.pass(jsonscan.SkipNumber(s.data, s.at))
 	return text, len(text) == 1 || jsonscan.SkipDigits(text, 1) == len(text)

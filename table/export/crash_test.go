@@ -83,7 +83,7 @@ func TestOnlyARangeWhoseFileIsMissingIsReadAgain(t *testing.T) {
 	_, err := e.Run(t.Context(), plan, plan.Ranges(), 1)
 	must(t, errors.Join(err, w.bucket.Delete(t.Context(), plan.fileKey(plan.Splits[1].Ranges[0], dayOf(0)))))
 	_, err = e.Ledger.Commit(t.Context(), plan)
-	refused(t, err, "the splits [1] are not finished")
+	rejected(t, err, "the splits [1] are not finished")
 	w.reads.Store(0)
 	if totals := w.export(); w.reads.Load() != 1 || totals.Rows != 10 || totals.Dead != 1 {
 		t.Errorf("%d reads gave %+v", w.reads.Load(), totals)
@@ -131,7 +131,7 @@ func TestASecondRunNamesTheFirstOrTakesOverFromADeadOne(t *testing.T) {
 			_, err := second(false)
 			return err
 		})
-		refused(t, err, "another export is running: process 7 on a")
+		rejected(t, err, "another export is running: process 7 on a")
 		if waited, err := second(false); waited != 0 || err != nil {
 			t.Errorf("after the end of the first: %v, %v", waited, err)
 		}
@@ -158,7 +158,7 @@ func TestALedgerThatCannotBeTrustedIsRefused(t *testing.T) {
 		data := bytes.Replace(w.files("")[planKey(1)], []byte(test.old), []byte(test.new), 1)
 		must(t, w.bucket.Put(t.Context(), planKey(1), bytes.NewReader(data), int64(len(data)), objectstore.PutOptions{}))
 		_, err := w.try(w.bucket)
-		refused(t, err, test.want)
+		rejected(t, err, test.want)
 	}
 	w := busyWorld(t)
 	w.export()
@@ -168,6 +168,6 @@ func TestALedgerThatCannotBeTrustedIsRefused(t *testing.T) {
 	for _, step := range [][2]string{{planKey(1), "is missing from the destination"}, {doneKey(1), "would be exported twice"}} {
 		must(t, w.bucket.Delete(t.Context(), step[0]))
 		_, err := w.try(w.bucket)
-		refused(t, err, step[1])
+		rejected(t, err, step[1])
 	}
 }

@@ -99,7 +99,7 @@ func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newSecretWorld(t, mode)
 			_, err := w.try(objectstore.NewFaulty(w.bucket, nil, objectstore.Rule{When: objectstore.KeyContains("-snap-"), Then: objectstore.Refuse()}))
-			refused(t, err, "refused") // the plan stays open
+			rejected(t, err, "refused") // the plan stays open
 			if traces := fmt.Sprint(w.traces()); !strings.Contains(traces, ".parquet") || !strings.Contains(traces, ".jsonl") ||
 				mode == ModeUpsert && !strings.Contains(traces, ".avro") {
 				t.Fatalf("before the erasure, the secret is only in %s", traces)
@@ -185,7 +185,7 @@ func TestErasureNamesWhatKeepsOldRows(t *testing.T) {
 		block()
 		for range 2 {
 			_, err := w.erase(w.bucket, erasure)
-			refused(t, err, want)
+			rejected(t, err, want)
 		}
 	}
 }

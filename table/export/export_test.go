@@ -116,7 +116,7 @@ func TestNewPartitionsAndATopicMadeAnewBeginAtTheirStart(t *testing.T) {
 	w.logs = make([]partitionLog, 1)
 	w.add(0, "a")
 	_, err := w.try(w.bucket)
-	refused(t, err, "the log has lost records")
+	rejected(t, err, "the log has lost records")
 	w.request.TopicID[0]++
 	same(t, w.export().Rows, int64(1))
 	w.request.TopicID[0]--
@@ -129,7 +129,7 @@ func TestSchemasThatTakeTurnsMakeOneFileAndBadValuesStopOnlyTheFirstRun(t *testi
 	w.request.Layout.Schema = SchemaInfer
 	w.add(0, "plain")
 	_, err := w.try(w.bucket)
-	refused(t, err, "no sampled value is one")
+	rejected(t, err, "no sampled value is one")
 	same(t, len(w.files("")), 0)
 	w.add(0, slices.Concat(slices.Repeat([]string{`{"a":1}`, `{"b":1,"a":1}`}, 3000), []string{`{"middle":1}`}, objects(6000), []string{`{"last":1}`})...)
 	_, plan := w.begin()

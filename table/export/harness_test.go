@@ -29,7 +29,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func refused(t testing.TB, err error, want string) {
+func rejected(t testing.TB, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Fatalf("got %v, want an error with %q", err, want)

@@ -115,7 +115,7 @@ func (l Ledger) Pin(ctx context.Context, plan *Plan, into any) (found bool, err 
 	return l.read(ctx, pinKey(plan), into)
 }
 
-// Done tells whether a plan is committed, and with what result.
+// Done reports whether a plan is committed, and with what result.
 func (l Ledger) Done(ctx context.Context, plan *Plan) (totals Totals, done bool, err error) {
 	done, err = l.read(ctx, doneKey(plan.Number), &totals)
 	return totals, done, err

@@ -140,7 +140,7 @@ func TestARolledBackTableUsesOnlyTheEpochsOfItsOwnPosition(t *testing.T) {
 	w.checkValues("a b c")
 	w.alter(iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: map[string]string{keyEpochs: "0:1"}})
 	_, err := w.try(w.bucket)
-	refused(t, err, "firn.epochs is corrupt")
+	rejected(t, err, "firn.epochs is corrupt")
 }
 
 func TestAPlainPlanIsFinishedWithTheRecordsThatTheLogHasKept(t *testing.T) {

@@ -45,7 +45,7 @@ func TestAnEmptyTableGetsItsPartitionsDespiteAKillAtAnyRequest(t *testing.T) {
 		w.export()
 		w.request.Layout.PartitionBy = "s.the_n"
 		_, err := w.try(w.bucket)
-		refused(t, err, "created with --partition-by truncate(10,s.the_n)")
+		rejected(t, err, "created with --partition-by truncate(10,s.the_n)")
 	})
 }
 
@@ -57,7 +57,7 @@ func TestAMistakenPartitioningCanBeCorrectedAndMisfitsCountOnce(t *testing.T) {
 	for by, want := range map[string]string{"": "no sampled record", "day(n)": "it has the type long", "bucket(2,n),bucket(3,n)": "twice"} {
 		w.request.Layout.PartitionBy = by
 		_, err := w.try(w.bucket)
-		refused(t, err, want)
+		rejected(t, err, want)
 	}
 	w.request.Layout.PartitionBy = "n"
 	same(t, w.export().Misfits[0].Values, int64(1))
@@ -122,6 +122,6 @@ func TestTooManyPartitionsFailBeforeAFileIsStored(t *testing.T) {
 	w.request.Layout.PartitionBy, w.request.SplitBytes = "offset", 1<<30
 	w.add(0, slices.Repeat([]string{"v"}, maxRangePartitions+1)...)
 	_, err := w.try(w.bucket)
-	refused(t, err, "bucket(N,FIELD)")
+	rejected(t, err, "bucket(N,FIELD)")
 	same(t, len(w.keys("data/")), 0)
 }

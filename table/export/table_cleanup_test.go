@@ -88,7 +88,7 @@ func TestARunWithoutNewRecordsFinishesAnInterruptedExpiry(t *testing.T) {
 		_, err := w.try(objectstore.NewFaulty(w.bucket, nil, objectstore.Rule{
 			When: objectstore.And(objectstore.On(objectstore.OpDelete), objectstore.KeyContains("data/")), Then: objectstore.Refuse(),
 		}))
-		refused(t, err, "expire snapshots")
+		rejected(t, err, "expire snapshots")
 		w.export()
 		same(t, len(w.unreferenced()), 0)
 	})
@@ -150,13 +150,13 @@ func TestOrphanRemovalKeepsWhatIsNotItsOwnOrMayBeCommitted(t *testing.T) {
 					When: objectstore.And(objectstore.On(objectstore.OpPut), objectstore.KeyContains("merged-")), Then: objectstore.Refuse(),
 				}))
 				_, err := e.All(t.Context(), cluster{w}, w.wanted())
-				refused(t, err, "rewrite files")
+				rejected(t, err, "rewrite files")
 				same(t, w.unreferenced(), merged)
 				return commit()
 			}}
 		}
 		_, err := w.try(w.bucket)
-		refused(t, err, "too old to be committed")
+		rejected(t, err, "too old to be committed")
 
 		neighbor := newTableWorld(t, 8)
 		for partition := range 8 {

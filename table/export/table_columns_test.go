@@ -76,7 +76,7 @@ func TestNewFieldsBecomeColumnsAndATableRemembersItsOptions(t *testing.T) {
 	for want, layout := range map[string]Layout{"--schema infer": {Schema: SchemaRaw}, "--partition-by none": {PartitionBy: ByDay}} {
 		w.request.Layout = layout
 		_, err := w.try(w.bucket)
-		refused(t, err, want+": omit the flag, or export to another table")
+		rejected(t, err, want+": omit the flag, or export to another table")
 	}
 }
 
@@ -129,7 +129,7 @@ func TestAnExistingTableKeepsItsColumnsOrIsRejected(t *testing.T) {
 		before := w.keys("")
 		result, err := w.try(w.bucket)
 		if want != "" {
-			refused(t, err, want)
+			rejected(t, err, want)
 			same(t, w.keys(""), before)
 			continue
 		}

@@ -141,7 +141,7 @@ func TestARunThatStartedBeforeACatalogsCommitDeletesNothing(t *testing.T) {
 		})
 		_, err := w.try(w.bucket)
 		w.checkHasFilesOf(registered.table)
-		refused(t, err, "--catalog")
+		rejected(t, err, "--catalog")
 	})
 }
 

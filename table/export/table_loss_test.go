@@ -84,7 +84,7 @@ func TestALateRunKeepsRowsWhoseRecordsWereDeleted(t *testing.T) {
 				w.reads.Store(0)
 				w.onRead = func() { w.logs[0].start = w.reads.Load() - 1 } // as the second read starts
 				_, err := w.try(w.bucket)
-				refused(t, err, "were deleted")
+				rejected(t, err, "were deleted")
 			}
 			w.onRead, w.logs[0].start = nil, 1 // by an earlier cleanup policy
 			result := w.export()
@@ -108,5 +108,5 @@ func TestUpsertsStopIfTheKeyColumnWasDropped(t *testing.T) {
 	w.put(0, "k", "3")
 	_, err := w.try(w.bucket)
 	same(t, w.values("value"), []string{"2"})
-	refused(t, err, "column key was dropped")
+	rejected(t, err, "column key was dropped")
 }

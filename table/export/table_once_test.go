@@ -126,7 +126,7 @@ func TestFilesThatOrphanRemovalTookAreWrittenAgain(t *testing.T) {
 	e, plan := w.write()
 	must(t, w.bucket.Delete(t.Context(), w.keys("data/")[0]))
 	_, err := e.Table.Commit(t.Context(), plan)
-	refused(t, err, "are not finished")
+	rejected(t, err, "are not finished")
 	w.reads.Store(0)
 	if w.export(); w.reads.Load() != 1 {
 		t.Errorf("%d ranges were read again", w.reads.Load())
@@ -215,7 +215,7 @@ func TestARollbackBeforeTheFirstCommitStartsAtTheSameOffsets(t *testing.T) {
 	must(t, err)
 	w.rollBack(empty)
 	_, err = e.Table.Commit(t.Context(), plan)
-	refused(t, err, "it was rolled back")
+	rejected(t, err, "it was rolled back")
 	must(t, e.Work().write(t.Context(), openPlanKey(""), plan)) // as if the commit had been killed before its sweep
 	w.export()
 	w.checkEachOnce()
@@ -253,7 +253,7 @@ func TestTheFilesOfADroppedPlanAreDeletedAfterADay(t *testing.T) {
 		snapshots := w.table().Snapshots
 		w.rollBack(snapshots[0])
 		_, err := e.Table.Commit(t.Context(), dropped)
-		refused(t, err, "its position has changed")
+		rejected(t, err, "its position has changed")
 		step()
 		// A note may also be about a plan that was committed, if its snapshot had expired.
 		kept := snapshots[0].Summary[keyPlan]
@@ -339,10 +339,10 @@ func TestOnlyItsOwnTopicAndClusterWriteToATable(t *testing.T) {
 	}
 	w.epochs, w.request.TopicID = restored, kafka.TopicID{8}
 	_, err := w.try(w.bucket)
-	refused(t, err, "deleted and recreated, export it to another table")
+	rejected(t, err, "deleted and recreated, export it to another table")
 	w.request.Topic = "Events"
 	_, err = w.try(w.bucket)
-	refused(t, err, "contains topic events: export Events to another table")
+	rejected(t, err, "contains topic events: export Events to another table")
 	w.request.TopicID = kafka.TopicID{7} // brought back under another name
 	same(t, w.export().Rows, int64(1))
 	w.checkEachOnce()

@@ -119,7 +119,7 @@ func TestAnotherEnginesRewriteOfRolledBackFilesStopsTheExport(t *testing.T) {
 	w.rollBack(first)
 	compact()
 	_, err := w.try(w.bucket)
-	refused(t, err, fmt.Sprint("back to snapshot ", first.ID))
+	rejected(t, err, fmt.Sprint("back to snapshot ", first.ID))
 	w.rollBack(first)
 	w.export()
 	compact()

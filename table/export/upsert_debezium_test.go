@@ -90,7 +90,7 @@ func TestACorruptUpsertHistoryIsRejected(t *testing.T) {
 	w.addDefault()
 	must(t, w.table().Storage.Write(t.Context(), w.keys("_firn/upserts-")[0], []byte(`{"tables":{"":null}}`)))
 	_, err := w.try(w.bucket)
-	refused(t, err, "restore it, or delete it")
+	rejected(t, err, "restore it, or delete it")
 }
 
 func TestDefaultsAndSourceTablesInAvro(t *testing.T) {

@@ -271,29 +271,29 @@ func TestAModeThatCannotWorkIsRejected(t *testing.T) {
 		w.put(0, "k", `{"n":1}`)
 		change(&w.request)
 		_, err := w.try(w.bucket)
-		if refused(t, err, want); len(w.keys("")) > 0 {
+		if rejected(t, err, want); len(w.keys("")) > 0 {
 			t.Errorf("%s: it has written %v", want, w.keys(""))
 		}
 	}
 	w := newKeyedWorld(t, 1)
 	w.put(0, "k", "1")
 	_, err := w.world.try(objectstore.NewMemory())
-	refused(t, err, "requires an Iceberg table")
+	rejected(t, err, "requires an Iceberg table")
 	e := w.process(w.bucket)
 	plan, _, err := e.Open(t.Context(), cluster{w.tableWorld}, w.wanted())
 	must(t, err)
 	_, err = e.Run(t.Context(), plan, plan.Ranges(), 1)
-	refused(t, err, "divided into splits")
+	rejected(t, err, "divided into splits")
 	w.request.Layout.Mode = "" // the table remembers it
 	w.put(0, "k", "2")
 	w.export()
 	w.checkState()
 	w.request.InSteps = true
 	_, err = w.try(w.bucket)
-	refused(t, err, "divided into splits")
+	rejected(t, err, "divided into splits")
 	w.request.InSteps, w.request.Layout.Mode = false, ModeAppend
 	_, err = w.try(w.bucket)
-	refused(t, err, "created with --mode upsert")
+	rejected(t, err, "created with --mode upsert")
 }
 
 func connectValue(fields, payload string) string {

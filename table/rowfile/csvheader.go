@@ -90,7 +90,7 @@ func (r sampleRow) allQuoted() bool {
 	return !slices.ContainsFunc(r.cells, func(c cell) bool { return !c.quoted })
 }
 
-// hasData tells whether a cell is a number or a date, which names seldom are.
+// hasData reports whether a cell is a number or a date, which names seldom are.
 func (r sampleRow) hasData() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool {
 		return bytes.ContainsAny(c.text, "0123456789") && len(bytes.TrimLeft(c.text, "0123456789+-.,:/ TZ")) == 0 &&
@@ -125,14 +125,14 @@ func findHeader(rows []sampleRow) (int, error) {
 	return at, nil
 }
 
-// isTotal tells whether a row begins as the sum below a table does.
+// isTotal reports whether a row begins as the sum below a table does.
 func isTotal(cells []cell) bool {
 	label := bytes.TrimSuffix(cells[0].text, []byte(":"))
 	return len(cells) > 1 && slices.ContainsFunc([]string{"total", "totals", "grand total", "sum", "summe", "gesamt"},
 		func(word string) bool { return bytes.EqualFold(label, []byte(word)) })
 }
 
-// isUnits tells whether the first of some rows has signs or words above numbers, and nothing above texts.
+// isUnits reports whether the first of some rows has signs or words above numbers, and nothing above texts.
 func isUnits(rows []sampleRow) bool {
 	if len(rows) < 2 || rows[0].hasData() {
 		return false

@@ -32,7 +32,7 @@ func (d dialect) split(text []byte, whole bool) cut {
 		if quote < 0 {
 			break
 		}
-		if at += quote + 1; !d.endsWithBorder(text[:at-1]) {
+		if at += quote + 1; !d.endsAtBoundary(text[:at-1]) {
 			continue
 		}
 		closing, end := d.closingQuote(text, at)
@@ -70,8 +70,8 @@ func (d dialect) content(row []byte) []byte {
 
 func (d dialect) isPadding(c byte) bool { return c == ' ' && d.delimiter != ' ' }
 
-// endsWithBorder tells whether a cell begins after the start of a row.
-func (d dialect) endsWithBorder(start []byte) bool {
+// endsAtBoundary reports whether a cell begins after the start of a row.
+func (d dialect) endsAtBoundary(start []byte) bool {
 	at := len(start) - 1
 	for d.isPadding(jsonscan.ByteAt(start, at)) {
 		at--

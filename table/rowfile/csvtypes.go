@@ -59,7 +59,7 @@ func (t *table) settleTypes(names []string, rows []sampleRow) error {
 	return nil
 }
 
-// isAmount tells whether a person would read a number, with a sign or a unit.
+// isAmount reports whether a person would read a number, with a sign or a unit.
 func isAmount(text []byte) bool {
 	const longestUnit = 4
 	text = bytes.TrimLeft(text, "+-−($€£¥ ")
@@ -108,7 +108,7 @@ func booleanOf(text []byte) string {
 // safeDigits always fit into 64 bits.
 const safeDigits = 18
 
-// isNumber tells whether JSON would write a number so. An integer that 64 bits do not hold is a code.
+// isNumber reports whether JSON would write a number so. An integer that 64 bits do not hold is a code.
 func isNumber(text []byte) bool {
 	if jsonscan.SkipNumber(text, 0) != len(text) {
 		return false

@@ -257,7 +257,7 @@ func (p picker) decodeValue(piece *Piece, raw *rawRow, row *Row) error {
 	return err
 }
 
-// pick fills fields, and tells whether the text is JSON.
+// pick fills fields, and reports whether the text is JSON.
 func (p picker) pick(text []byte, fields [][]byte) bool {
 	if len(p) == 0 || jsonscan.ByteAt(text, 0) != '{' {
 		return jsonscan.SkipValue(text, 0) == len(text)

@@ -149,7 +149,7 @@ type cut struct {
 type cutter struct {
 	in    io.Reader
 	split func(text []byte, whole bool) cut
-	end   func() error // nil, or tells whether the text may end here
+	end   func() error // nil, or reports whether the text may end here
 	unit  string
 	skip  int64 // rows up to this number are title and header
 
@@ -235,7 +235,7 @@ func lineEnd(text []byte, from int, whole bool) int {
 	return 0
 }
 
-// isFence tells whether a line is one of those that Markdown puts around code.
+// isFence reports whether a line is one of those that Markdown puts around code.
 func isFence(line []byte) bool {
 	rest, found := bytes.CutPrefix(line, []byte("```"))
 	return found && len(bytes.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz")) == 0

@@ -91,7 +91,7 @@ func (b *Brokers) fetchAll(ctx context.Context, r export.Range, maxBytes int32, 
 	return nil
 }
 
-// isFinal tells whether asking again is useless.
+// isFinal reports whether asking again is useless.
 func isFinal(err error) bool {
 	var code *kerr.Error
 	if errors.As(err, &code) {

@@ -74,7 +74,7 @@ func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, memo
 		}
 	}
 	entry := items[len(items)-1].(command.SegmentEntry)
-	topic, _ := p.read.Image().HeadingByID(m.Partition.ID)
+	topic, _ := p.read.Image().TopicInfoByID(m.Partition.ID)
 	key := segment.KeyOf(topic.OriginID(p.read.Root.ClusterID, entry.Origin()), m.Partition, entry)
 	bytes := min(int64(entry.TailBytes), maxTailBytes)
 	if err := memory.Acquire(ctx, bytes); err != nil {

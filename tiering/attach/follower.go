@@ -235,8 +235,8 @@ func (f *follower) describe(img *image.Image, a *image.Attachment) Status {
 	status.Cluster, status.Current, status.CheckpointAt = a.Cluster.Hex(), a.Current.Hex(), a.CheckpointAt
 	status.URL, status.Topics, status.Prefix = a.URL, a.Topics, a.Prefix
 	live, _ := img.AttachedTopics(a.Cluster)
-	for _, heading := range live {
-		topic, _ := img.TopicByID(heading.ID)
+	for _, info := range live {
+		topic, _ := img.TopicByID(info.ID)
 		status.TopicCount++
 		status.PartitionCount += len(topic.Partitions)
 		for _, p := range topic.Partitions {

@@ -72,8 +72,8 @@ func (p *pass) validEnds(ctx context.Context, img *image.Image) (map[kafka.Topic
 	if !p.repeated {
 		err := inParallel(ctx, len(beyond), func(ctx context.Context, i int) error {
 			served, err := p.served(img, beyond[i])
-			heading, _ := img.HeadingByID(beyond[i].ID)
-			valid[i] = err == nil && p.hasEnd(ctx, heading, served)
+			info, _ := img.TopicInfoByID(beyond[i].ID)
+			valid[i] = err == nil && p.hasEnd(ctx, info, served)
 			return err
 		})
 		if err != nil {
@@ -89,7 +89,7 @@ func (p *pass) validEnds(ctx context.Context, img *image.Image) (map[kafka.Topic
 
 // hasEnd reports whether the newest segment of a manifest is still valid although the checkpoint lacks it. It is not
 // if the source has deleted it, or was restored without it.
-func (p *pass) hasEnd(ctx context.Context, topic image.Heading, m command.AttachedManifest) bool {
+func (p *pass) hasEnd(ctx context.Context, topic image.TopicInfo, m command.AttachedManifest) bool {
 	cluster := p.read.Root.ClusterID
 	if len(m.Items) == 0 || topic.OriginID(kafka.UUID{}, newest(m.Items).Origin()) != cluster {
 		return false

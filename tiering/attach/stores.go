@@ -76,7 +76,7 @@ func attachmentOf(img *image.Image, key string) (*image.Attachment, bool) {
 	if err != nil {
 		return nil, false
 	}
-	topic, _ := img.HeadingByID(parsed.Partition.ID)
+	topic, _ := img.TopicInfoByID(parsed.Partition.ID)
 	return img.Attachment(topic.Source)
 }
 

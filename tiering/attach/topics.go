@@ -47,7 +47,7 @@ func (p *pass) skipConflicts(img *image.Image) {
 
 // conflict returns why a topic cannot be attached, or "".
 func conflict(img *image.Image, a *image.Attachment, topic *checkpoint.Topic) string {
-	same, exists := img.HeadingByID(topic.ID)
+	same, exists := img.TopicInfoByID(topic.ID)
 	deleted, wasDeleted := img.Deleted(topic.ID)
 	switch name := a.LocalName(topic.Name); {
 	case exists && same.Source != a.Cluster, wasDeleted && deleted.Topic.Source != a.Cluster,
@@ -77,7 +77,7 @@ func (p *pass) changedTopics(img *image.Image, brokers []kafka.BrokerID) (change
 			ID: topic.ID, Name: p.attachment.LocalName(topic.Name), Configs: settings.CopiedFromSource(topic.Configs),
 			Origins: p.origins(topic), Partitions: int32(len(topic.Partitions)),
 		}
-		before, exists := img.HeadingByID(topic.ID)
+		before, exists := img.TopicInfoByID(topic.ID)
 		if exists && before.PartitionCount >= next.Partitions && slices.Equal(before.Origins, next.Origins) &&
 			before.CheckConfigs(next.Configs) == nil {
 			continue

@@ -24,7 +24,7 @@ type Chunk struct {
 	head, edge uint32
 }
 
-// Wants tells whether the record with an offset is one of those that the split is read for.
+// Wants reports whether the record with an offset is one of those that the split is read for.
 func (c *Chunk) Wants(offset int64) bool { return offset >= c.Split.From && offset < c.Split.To }
 
 // Joined returns the batches as one slice of the chunk's memory. It moves those that follow an omitted batch.
@@ -66,7 +66,7 @@ func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, er
 	return chunk, nil
 }
 
-// lets tells whether a batch is let through.
+// lets reports whether a batch is let through.
 func (r *Reader) lets(batch record.Batch, aborted map[int64][]segment.AbortedTransaction) bool {
 	if batch.IsControl() {
 		return r.controlBatches

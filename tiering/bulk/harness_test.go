@@ -320,7 +320,7 @@ func (w *watched) Get(ctx context.Context, key string, offset int64, dst []byte)
 	return n, err
 }
 
-// isTail tells whether a range ends where its object does.
+// isTail reports whether a range ends where its object does.
 func (w *watched) isTail(key string, offset int64, size int) bool {
 	info, err := w.Getter.(*objectstore.Memory).Stat(context.Background(), key)
 	return err == nil && offset+int64(size) == info.Size

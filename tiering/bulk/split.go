@@ -122,7 +122,7 @@ func gap(tree *manifest.Tree, from, to int64) error {
 	return fmt.Errorf("the manifest covers [%d, %d) but has no object for [%d, %d)", tree.Start, tree.End, from, to)
 }
 
-// small tells whether an object is read with one request, tail and all.
+// small reports whether an object is read with one request, tail and all.
 func (r *Reader) small(o object) bool { return o.entry.UnpackedBytes() <= r.splitBytes }
 
 // cut cuts an object into splits. The tail of a small one may be missing.

@@ -171,7 +171,7 @@ func (c *Cache) Get(id ID) *Handle {
 	return &Handle{cache: c, entry: found}
 }
 
-// Has tells whether there is a file. It is no use of it.
+// Has reports whether there is a file. It is no use of it.
 func (c *Cache) Has(id ID) bool {
 	if c == nil {
 		return false
@@ -247,7 +247,7 @@ func (c *Cache) failed(doing string, err error) {
 		"directory", c.options.Dir, "doing", doing, "err", err)
 }
 
-// fail tells whether the cache was on until now.
+// fail reports whether the cache was on until now.
 func (c *Cache) fail() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

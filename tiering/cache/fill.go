@@ -45,7 +45,7 @@ func (c *Cache) note(id ID) (before int64, again bool) {
 	return before, again && c.ready && !c.isOff()
 }
 
-// roomOnDisk tells whether the disk has room for so many bytes beside what has to be left.
+// roomOnDisk reports whether the disk has room for so many bytes beside what has to be left.
 func (c *Cache) roomOnDisk(size int64) bool {
 	space, err := c.options.FS.Space(c.options.Dir)
 	if err != nil {
@@ -99,8 +99,8 @@ func (r *Reservation) Cancel() {
 	c.metrics.bytes.Set(float64(c.bytes))
 }
 
-// Fill writes the file and tells whether it is there. It waits for the disk: what the system has taken and cannot write
-// must not be answered later.
+// Fill writes the file and reports whether it is there. It waits for the disk: what the system has taken and cannot
+// write must not be answered later.
 func (r *Reservation) Fill(data []byte, origin Origin) bool {
 	if r == nil {
 		return false

@@ -97,14 +97,14 @@ func (c *Cache) load() error {
 	return nil
 }
 
-// fits tells whether a file is as long as the list says. A crash may have left another one's: its content is looked at
-// when somebody wants it, but its room counts now.
+// fits reports whether a file is as long as the list says. A crash may have left another one's: its content is looked
+// at when somebody wants it, but its room counts now.
 func (c *Cache) fits(e *entry) bool {
 	info, err := c.options.FS.Stat(c.file(e.number))
 	return err == nil && info.Size() == e.size
 }
 
-// owned tells whether the directory is the one the list is about.
+// owned reports whether the directory is the one the list is about.
 func (c *Cache) owned() (bool, error) {
 	listed, err := c.options.Store.Get([]byte(ownerKey))
 	if err != nil {

@@ -15,7 +15,7 @@ type Access struct {
 	Quotas      []access.Quota
 }
 
-// Empty tells whether there is nothing.
+// Empty reports whether there is nothing.
 func (a *Access) Empty() bool { return len(a.ACLs)+len(a.Credentials)+len(a.Quotas) == 0 }
 
 func (a *Access) add(other *Access) {
@@ -81,7 +81,7 @@ func (w *Writer) unguarded() int {
 	return count
 }
 
-// needsUnguarded tells whether such checkpoints have to stay until another one is written.
+// needsUnguarded reports whether such checkpoints have to stay until another one is written.
 func (w *Writer) needsUnguarded() bool {
 	count := w.unguarded()
 	return count > 0 && len(w.roots)-count < needed

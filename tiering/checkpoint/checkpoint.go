@@ -104,7 +104,7 @@ func (p *Partition) tier() *image.TierState {
 	}
 }
 
-// Tiered tells whether anything of the topic is, or could be, in the bucket.
+// Tiered reports whether anything of the topic is, or could be, in the bucket.
 func (t *Topic) Tiered() bool {
 	for i := range t.Partitions {
 		if t.Partitions[i].Tiered {

@@ -162,7 +162,7 @@ func TestALeaderElsewhereStopsWhenTheClusterIsSuperseded(t *testing.T) {
 
 // History 19: a controller is cut off and goes on writing a checkpoint, with offsets that were committed to it. Who
 // reads the newest one gets that of its successor, and what that consists of stays.
-func TestHistory19ReadersTakeTheCheckpointOfTheSuccessor(t *testing.T) {
+func TestReadersTakeTheCheckpointOfTheSuccessor(t *testing.T) {
 	committed := func(offset int64) []Group {
 		return []Group{{Name: "g", Offsets: []Offset{{Topic: "events", Offset: offset}}}}
 	}
@@ -190,7 +190,7 @@ func TestHistory19ReadersTakeTheCheckpointOfTheSuccessor(t *testing.T) {
 }
 
 // A request of the former controller may be under way when its successor writes. It is the older one all the same.
-func TestHistory19ACheckpointThatArrivesLateIsNotTheNewest(t *testing.T) {
+func TestACheckpointThatArrivesLateIsNotTheNewest(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.random = 0xc0 // above the successor's, which decides between two that are numbered alike
 		w.createTopic(0x20, "events", 1)

@@ -75,7 +75,7 @@ func gatherDeleted(img *image.Image, at func(shardID) *shard) (topics []*image.T
 		}
 		s.deleted = append(s.deleted, mark)
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if topic.FirstEpoch == 0 || topic.Attached() {
 			continue
 		}

@@ -41,7 +41,7 @@ func (r *report) append(dst []byte) []byte {
 
 func readReport(c *command.Cursor) report { return report{epoch: c.LeaderEpoch(), ref: readRef(c)} }
 
-// leads tells whether a broker leads a journal in an epoch.
+// leads reports whether a broker leads a journal in an epoch.
 func leads(img *image.Image, broker kafka.BrokerID, journal uint32, epoch kafka.LeaderEpoch) bool {
 	if int64(journal) >= int64(journalsOf(img)) {
 		return false
@@ -58,7 +58,7 @@ func shardOfJournal(journal Journal, journals int32) *shard {
 	}
 }
 
-// offsetsDue tells whether the journals that this broker coordinates are to be looked at.
+// offsetsDue reports whether the journals that this broker coordinates are to be looked at.
 func (w *Writer) offsetsDue() bool { return w.untilOffsets() <= 0 || w.tracker.isFlushing() }
 
 // untilOffsets is how long that has time.

@@ -59,7 +59,7 @@ func (p protection) runsLow(img *image.Image, m mark) bool {
 	if m.Offset+m.margin()/2 <= p.limit(uploadedEnd(tierOf(img, m.tp))) {
 		return false
 	}
-	topic, _ := img.HeadingByID(m.tp.ID)
+	topic, _ := img.TopicInfoByID(m.tp.ID)
 	return !topic.Linked()
 }
 
@@ -141,7 +141,7 @@ func (l *ledger) snapshot(img *image.Image) map[kafka.TopicIDPartition]mark {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.marks, func(tp kafka.TopicIDPartition, _ mark) bool {
 		if p, found := img.PartitionByID(tp); found {
-			topic, _ := img.HeadingByID(tp.ID)
+			topic, _ := img.TopicInfoByID(tp.ID)
 			return !isTiered(topic.Configs, p)
 		}
 		_, deleted := img.DeletedPartition(tp)

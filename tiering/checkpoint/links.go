@@ -29,16 +29,16 @@ func (l Links) ByTopic() map[kafka.TopicID]*image.TopicLink {
 
 func gatherLinks(img *image.Image) *shard {
 	s := &shard{shardID: shardID{kind: shardOfLinks}, links: Links{Links: img.Links()}}
-	add := func(topic image.Heading) {
+	add := func(topic image.TopicInfo) {
 		if topic.Link != nil {
 			s.links.Topics = append(s.links.Topics, LinkedTopic{topic.ID, topic.Link})
 		}
 	}
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		add(topic)
 	}
 	for deleted := range img.DeletedTopics() {
-		add(deleted.Topic.Heading())
+		add(deleted.Topic.TopicInfo())
 	}
 	return s
 }

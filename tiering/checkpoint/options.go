@@ -75,7 +75,7 @@ type Options struct {
 	Static settings.BrokerLookup
 	// Internal tells the topics that are made anew by a restore, and so are left out.
 	Internal func(topic string) bool
-	// Shared tells whether the other nodes of the cluster see the same bucket. Where they do not, there are no
+	// Shared reports whether the other nodes of the cluster see the same bucket. Where they do not, there are no
 	// checkpoints. Nil: the node is alone.
 	Shared   func(*image.Image) bool
 	Interval time.Duration // between two checkpoints, if anything changes

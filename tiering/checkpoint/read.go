@@ -280,7 +280,7 @@ func (c *Checkpoint) join(shards []*shard) error {
 // maxPartitions bounds what a number may make a reader allocate.
 const maxPartitions = 1 << 20
 
-// check tells whether the items form a run that ends at the remote end.
+// check reports whether the items form a run that ends at the remote end.
 func (p *Partition) check() error {
 	end := int64(-1)
 	for _, item := range p.Items {

@@ -37,7 +37,7 @@ type shard struct {
 	marks       []mark
 }
 
-// omitted tells whether the shard is left out because it has nothing. An empty journal is not: it says that what was
+// omitted reports whether the shard is left out because it has nothing. An empty journal is not: it says that what was
 // known of its groups is out of date.
 func (s *shard) omitted() bool {
 	if s.kind == shardOfAttachments {

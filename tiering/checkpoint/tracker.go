@@ -106,7 +106,7 @@ func shownAgain(before, after *image.Image, tp kafka.TopicIDPartition) bool {
 	return existed && exists && old.Tier != nil && next.Tier != nil && next.Tier.ShownStart() < old.Tier.ShownStart()
 }
 
-// unchanged tells whether a checkpoint says the same of a partition in two images, as after another ISR.
+// unchanged reports whether a checkpoint says the same of a partition in two images, as after another ISR.
 func unchanged(before, after *image.Image, tp kafka.TopicIDPartition) bool {
 	old, existed := before.PartitionByID(tp)
 	next, exists := after.PartitionByID(tp)
@@ -165,7 +165,7 @@ func (t *tracker) answer(asked int) {
 	t.tell()
 }
 
-// isFlushing tells whether a call of flush waits.
+// isFlushing reports whether a call of flush waits.
 func (t *tracker) isFlushing() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

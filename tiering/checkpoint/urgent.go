@@ -22,8 +22,8 @@ const (
 // change of ACLs counts, because a new one can take rights away, too.
 func isUrgent(before, after *image.Image, delta image.Delta) bool {
 	held := func(resource image.ConfigResource) bool {
-		old, _ := before.Heading(resource.Name)
-		next, _ := after.Heading(resource.Name)
+		old, _ := before.TopicInfo(resource.Name)
+		next, _ := after.TopicInfo(resource.Name)
 		return resource.Topic && settings.IsHeld(next.Configs) && !settings.IsHeld(old.Configs)
 	}
 	raised := func(tp kafka.TopicIDPartition) bool {

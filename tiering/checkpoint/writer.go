@@ -335,7 +335,7 @@ func putObject(ctx context.Context, bucket objectstore.Bucket, key string, objec
 		objectstore.PutOptions{CRC32C: crc32.Checksum(object, castagnoli), HasCRC32C: true})
 }
 
-// isDue tells whether a checkpoint is to be written although no shard has changed.
+// isDue reports whether a checkpoint is to be written although no shard has changed.
 func (w *Writer) isDue(next *Root) (bool, error) {
 	last := w.newest()
 	if len(w.roots) == 0 || w.force || w.tracker.isOrdered(last.Index) || last.FeatureLevel != next.FeatureLevel ||

@@ -102,7 +102,7 @@ func leftovers(img *image.Image, e *image.Erasure, topics []kafka.TopicID) func(
 // dropSegments deletes the local segments that have covered records. Such a segment may end above the remote end
 // offset, because replicas roll at different offsets. Then the leader has to upload more first.
 func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *image.Erasure) (worst error) {
-	topic, found := img.HeadingByID(e.TopicID)
+	topic, found := img.TopicInfoByID(e.TopicID)
 	if found && !settings.IsTiered(topic.Configs) {
 		return nil // it was disabled after the erasure: the local segments are the only copy
 	}
@@ -149,14 +149,14 @@ func dropCovered(log *storage.Log, tier *image.TierState, covered image.ErasedPa
 	if first < 0 || tier == nil {
 		return 0, waitingFor("the replica to catch up")
 	}
-	border, committed := segments[first].BaseOffset, log.HighWatermark()
-	switch _, err := log.MoveLocalStart(min(border, tier.End, committed), "erasure"); {
+	bound, committed := segments[first].BaseOffset, log.HighWatermark()
+	switch _, err := log.MoveLocalStart(min(bound, tier.End, committed), "erasure"); {
 	case err != nil || !hasSegmentBelow(log, end):
 		return 0, err
-	case committed < border:
-		return 0, waitingFor("the records below offset %d to be committed", border)
+	case committed < bound:
+		return 0, waitingFor("the records below offset %d to be committed", bound)
 	}
-	return border, waitingFor("the upload of the records below offset %d", border)
+	return bound, waitingFor("the upload of the records below offset %d", bound)
 }
 
 // hasSegmentBelow ignores the log start offset, because the first segment can have records below it.

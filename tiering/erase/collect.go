@@ -149,7 +149,7 @@ func (c controllerRole) purge(ctx context.Context, e *image.Erasure, topic kafka
 // collectNamesake deletes the old versions of a dropped topic, and returns what is left of it.
 func (c controllerRole) collectNamesake(ctx context.Context, e *image.Erasure, n image.Namesake) ([]string, error) {
 	img := c.options.Metadata.Image()
-	if topic, found := img.HeadingByID(n.ID); found {
+	if topic, found := img.TopicInfoByID(n.ID); found {
 		return []string{fmt.Sprintf("topic %s, which was deleted as %s and brought back", topic.Name, e.Topic)}, nil
 	}
 	if err := c.awaitDeleted(ctx, img, e); err != nil {

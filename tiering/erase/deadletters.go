@@ -18,7 +18,7 @@ const deadLetterPrefix = "the dead-letter topics of share groups: "
 // settings cannot narrow them down, because they may have changed since.
 func deadLetterTopics(img *image.Image, e *image.Erasure) []string {
 	var names []string
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if topic.ID == e.TopicID || topic.Attached() || topic.Configs[settings.DeadLetters] == "" {
 			continue
 		}

@@ -44,7 +44,7 @@ func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 }
 
 func isCompacted(img *image.Image, id kafka.TopicID) bool {
-	topic, _ := img.HeadingByID(id)
+	topic, _ := img.TopicInfoByID(id)
 	if policy, set := topic.Configs["cleanup.policy"]; set {
 		return strings.Contains(policy, "compact")
 	}

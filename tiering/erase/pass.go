@@ -96,7 +96,7 @@ func (p *pass) cleanseNext(ctx context.Context, from, end int64) (
 // awaitLink fails if a linked log has lost covered records above an offset. Its link copies them again, and they must
 // be erased then.
 func (p *pass) awaitLink(end int64) error {
-	topic, _ := p.options.Metadata.Image().HeadingByID(p.tp.ID)
+	topic, _ := p.options.Metadata.Image().TopicInfoByID(p.tp.ID)
 	if !topic.Linked() || end >= p.covered.End || p.leader.Log.LatestEpoch() > p.covered.Epoch {
 		return nil
 	}

@@ -112,7 +112,7 @@ func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *imag
 			kafka.UnknownTopicOrPartition)
 	}
 	if topic.Attached() {
-		return nil, nil, image.ReadOnlyError(topic.Heading(), kafka.PolicyViolation)
+		return nil, nil, image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
 	}
 	if err := settings.CheckErasable(name, topic.Configs); err != nil {
 		return nil, nil, err

@@ -82,7 +82,7 @@ func (s *Status) addNodes(img *image.Image) {
 
 // paused returns why no node may work on an erasure, or "".
 func paused(img *image.Image, e *image.Erasure) string {
-	if topic, found := img.HeadingByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
+	if topic, found := img.TopicInfoByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
 		return fmt.Sprintf("paused by the legal hold on topic %s, which firn.hold=false ends", topic.Name)
 	}
 	if deleted, found := img.Deleted(e.TopicID); found && e.Stage < image.ErasureFinishing {
@@ -97,12 +97,12 @@ func undoable(deleted *image.DeletedTopic) string {
 }
 
 func tableOf(img *image.Image, e *image.Erasure) string {
-	topic, _ := img.HeadingByID(e.TopicID)
+	topic, _ := img.TopicInfoByID(e.TopicID)
 	return settings.ExportOf(topic.Configs).Table
 }
 
 // nameOf returns the current name of the topic, which an undo may have changed.
 func nameOf(img *image.Image, e *image.Erasure) string {
-	topic, _ := img.HeadingByID(e.TopicID)
+	topic, _ := img.TopicInfoByID(e.TopicID)
 	return cmp.Or(topic.Name, e.Topic)
 }

@@ -106,8 +106,8 @@ func (r *Reader) admit(ctx context.Context) error {
 	return nil
 }
 
-// hold counts what an answer holds, and tells whether there is room for it. Who has been admitted has room for a chunk,
-// and gives back the rest of it.
+// hold counts what an answer holds, and reports whether there is room for it. Who has been admitted has room for a
+// chunk, and gives back the rest of it.
 func (r *Reader) hold(bytes int64, admitted bool) bool {
 	if admitted {
 		r.answers.Release(maxChunkBytes - bytes)

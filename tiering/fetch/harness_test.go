@@ -54,7 +54,7 @@ type remote struct {
 	gets    []string   // requests to the bucket: "object part"
 	delay   time.Duration
 	damage  int // so many answers come damaged
-	refuse  error
+	reject  error
 	onGet   func() // called before a request, without the lock
 	inside  int    // requests at this moment
 	mostGet int    // the most there were at a time
@@ -93,7 +93,7 @@ func (r *remote) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	r.gets = append(r.gets, r.describe(key, offset))
 	r.inside++
 	r.mostGet = max(r.mostGet, r.inside)
-	delay, refuse, damaged := r.delay, r.refuse, r.damage > 0
+	delay, reject, damaged := r.delay, r.reject, r.damage > 0
 	if damaged {
 		r.damage--
 	}
@@ -112,8 +112,8 @@ func (r *remote) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	if refuse != nil {
-		return 0, refuse
+	if reject != nil {
+		return 0, reject
 	}
 	n, err := r.bucket.Get(ctx, key, offset, dst)
 	if damaged && n > 0 {

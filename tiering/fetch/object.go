@@ -106,7 +106,7 @@ func (o *object) chunk(index int64) *chunk {
 
 func (o *object) holds(index int64) bool { return o.chunk(index) != nil }
 
-// has tells whether a range of the data is in memory; if it is, it stays until close.
+// has reports whether a range of the data is in memory; if it is, it stays until close.
 func (o *object) has(position, size int64) bool {
 	for index := o.index(position); index <= o.index(position+size-1); index++ {
 		if !o.holds(index) {

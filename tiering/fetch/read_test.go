@@ -168,7 +168,7 @@ func TestAnswersThatAreNotGivenBackAreBounded(t *testing.T) {
 			}))
 		}
 		var held []storage.RemoteReadResult
-		refused := 0
+		rejected := 0
 		collect := func() {
 			if got := r.metric("firn_tier_fetch_held_bytes"); got > limit {
 				t.Errorf("%v bytes are held", got)
@@ -181,7 +181,7 @@ func TestAnswersThatAreNotGivenBackAreBounded(t *testing.T) {
 						held = append(held, got.result)
 						continue
 					}
-					refused++
+					rejected++
 					if !kafka.CodeOf(got.err).Retriable() || !strings.Contains(got.err.Error(), "firn.tier.fetch.memory.bytes") {
 						t.Error(got.err)
 					}
@@ -194,8 +194,8 @@ func TestAnswersThatAreNotGivenBackAreBounded(t *testing.T) {
 		time.Sleep(8 * time.Second)
 		collect()
 		first := len(held)
-		if first <= limit/maxChunkBytes || refused > 0 {
-			t.Errorf("%d reads were answered and %d refused before anything was given back", first, refused)
+		if first <= limit/maxChunkBytes || rejected > 0 {
+			t.Errorf("%d reads were answered and %d refused before anything was given back", first, rejected)
 		}
 		for _, result := range held { // so that others get on
 			result.Release()
@@ -203,8 +203,8 @@ func TestAnswersThatAreNotGivenBackAreBounded(t *testing.T) {
 		held = nil
 		time.Sleep(15 * time.Second)
 		collect()
-		if len(held) == 0 || refused == 0 || first+len(held)+refused != 40 {
-			t.Errorf("%d and then %d reads were answered, %d refused", first, len(held), refused)
+		if len(held) == 0 || rejected == 0 || first+len(held)+rejected != 40 {
+			t.Errorf("%d and then %d reads were answered, %d refused", first, len(held), rejected)
 		}
 		for _, result := range held {
 			result.Release()
@@ -378,20 +378,20 @@ func TestAnOutageIsRetriable(t *testing.T) {
 		r := newRemote(t)
 		r.bigSegment(1)
 		reader := r.reader()
-		r.refuse = &objectstore.Error{Operation: objectstore.OpGet, Kind: objectstore.ErrUnavailable, Status: "503"}
+		r.reject = &objectstore.Error{Operation: objectstore.OpGet, Kind: objectstore.ErrUnavailable, Status: "503"}
 		if _, err := r.read(reader, 0, 1); kafka.CodeOf(err) != kafka.KafkaStorageError {
 			t.Errorf("%v", err)
 		}
-		r.refuse = nil
+		r.reject = nil
 		r.tail(reader, 0)
-		r.refuse = &objectstore.Error{Operation: objectstore.OpGet, Kind: objectstore.ErrUnavailable, Status: "503"}
+		r.reject = &objectstore.Error{Operation: objectstore.OpGet, Kind: objectstore.ErrUnavailable, Status: "503"}
 		if _, err := r.read(reader, 0, 1); kafka.CodeOf(err) != kafka.KafkaStorageError {
 			t.Errorf("%v", err)
 		}
 		if synctest.Wait(); reader.chunks.bytes != reader.chunks.tailBytes || len(reader.chunks.known) != 1 {
 			t.Errorf("a failed download leaves %d bytes in the books", reader.chunks.bytes)
 		}
-		r.refuse = nil
+		r.reject = nil
 		result, err := r.read(reader, 0, 1)
 		must(t, err)
 		result.Release()

@@ -231,7 +231,7 @@ func (e *readError) Error() string   { return e.err.Error() }
 func (e *readError) Unwrap() []error { return []error{kafka.KafkaStorageError, e.err} }
 
 func (r *Reader) topicName(tp kafka.TopicIDPartition) string {
-	if topic, found := r.options.Metadata.Image().HeadingByID(tp.ID); found {
+	if topic, found := r.options.Metadata.Image().TopicInfoByID(tp.ID); found {
 		return topic.Name
 	}
 	return ""

@@ -33,7 +33,7 @@ type Source interface {
 	Checkpoints() ([]command.CheckpointID, error)
 }
 
-// Claim tells whether the cluster still owns its part of the bucket.
+// Claim reports whether the cluster still owns its part of the bucket.
 type Claim interface {
 	Check(ctx context.Context) error
 }
@@ -50,7 +50,7 @@ type Options struct {
 	Claim      Claim // nil: nobody can take the bucket over
 	// Reign confirms with the other nodes that this one leads the metadata, and tells in which term. Nil: there are none.
 	Reign func() (term uint64, err error)
-	// Reserved lists the upload ids of a partition that are not committed yet, and Has tells whether its manifest has an
+	// Reserved lists the upload ids of a partition that are not committed yet, and Has reports whether its manifest has an
 	// object.
 	Reserved      func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Has           func(ctx context.Context, key segment.Key) (bool, error)

@@ -109,7 +109,7 @@ func stored(t *testing.T, bucket objectstore.Bucket) (keys []string) {
 
 // History 19: a controller is cut off and goes on collecting, by metadata in which the range that it cleans up has
 // nothing of the log. Its successor knows that the range was copied anew.
-func TestHistory19AControllerThatIsCutOffDeletesNothing(t *testing.T) {
+func TestAControllerThatIsCutOffDeletesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bucket := objectstore.NewMemory()
 		old, live := keyAt(100, 1), keyAt(110, 2)

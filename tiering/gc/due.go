@@ -37,7 +37,7 @@ func settledAt(checkpoints []command.CheckpointID, needed int) uint64 {
 	return newest[needed-1].Index
 }
 
-// pinned tells whether somebody reads a range of a partition.
+// pinned reports whether somebody reads a range of a partition.
 func (r *rule) pinned(tp kafka.TopicIDPartition, from, to int64) bool {
 	return slices.ContainsFunc(r.pins, func(pin command.Pin) bool {
 		return pin.TopicID == tp.ID && slices.ContainsFunc(pin.Ranges, func(part command.PartitionRange) bool {

@@ -57,7 +57,7 @@ func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage
 }
 
 func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, known bool) {
-	topic, known := img.HeadingByID(piece.Partition.ID)
+	topic, known := img.TopicInfoByID(piece.Partition.ID)
 	if !known {
 		return "", false
 	}
@@ -128,7 +128,7 @@ func byTree(pieces []command.Garbage) (ranges []expiredRange) {
 // expiredListing has the objects whose ranges lie wholly in that of an expired piece.
 type expiredListing struct {
 	found
-	topic image.Heading // before the listing; zero if nothing was listed
+	topic image.TopicInfo // before the listing; zero if nothing was listed
 	// above has the objects that end above the log start offset, by stage. They may be part of the log.
 	above [len(stages)][]segment.Key
 }
@@ -139,7 +139,7 @@ func (c *Collector) listExpired(ctx context.Context, piece expiredRange) (listed
 		return listed, nil // it is collected after an undo
 	}
 	listed.found = found{partition: piece.Partition, collected: piece.covered}
-	topic, live := img.HeadingByID(piece.Partition.ID)
+	topic, live := img.TopicInfoByID(piece.Partition.ID)
 	if !live {
 		return listed, nil // it goes with the topic
 	}
@@ -193,7 +193,7 @@ func (c *Collector) confirmExpired(ctx context.Context, listed expiredListing) (
 		}
 	}
 	// While a topic is deleted, none of its objects are found in its log, although an undo needs them.
-	now, live := c.options.Metadata.Image().HeadingByID(listed.topic.ID)
+	now, live := c.options.Metadata.Image().TopicInfoByID(listed.topic.ID)
 	if !live || now.FirstEpoch != listed.topic.FirstEpoch {
 		return found{}, nil
 	}

@@ -94,7 +94,7 @@ func New(options Options) *Manifests {
 // Get gives the manifest of a partition as of now. What is not known is an error that says "try again".
 func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, error) {
 	img := m.options.Source.Image()
-	topic, found := img.HeadingByID(tp.ID)
+	topic, found := img.TopicInfoByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("topic %s is not known on this broker: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
@@ -115,13 +115,13 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 // GetEvenIfDeleted is Get that also finds a deleted topic that can be brought back.
 func (m *Manifests) GetEvenIfDeleted(ctx context.Context, tp kafka.TopicIDPartition) (*Tree, error) {
 	if deleted, found := m.options.Source.Image().Deleted(tp.ID); found {
-		return m.Read(deleted.Topic.Heading(), tp)
+		return m.Read(deleted.Topic.TopicInfo(), tp)
 	}
 	return m.Get(ctx, tp)
 }
 
 // Read is Get without the cache. The topic may be a deleted one.
-func (m *Manifests) Read(topic image.Heading, tp kafka.TopicIDPartition) (*Tree, error) {
+func (m *Manifests) Read(topic image.TopicInfo, tp kafka.TopicIDPartition) (*Tree, error) {
 	tier, items, err := m.options.Source.Items(tp)
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (m *Manifests) Read(topic image.Heading, tp kafka.TopicIDPartition) (*Tree,
 	}, nil
 }
 
-// check tells whether items form a run: each range begins where the one before it ends, so that an offset between the
+// check reports whether items form a run: each range begins where the one before it ends, so that an offset between the
 // records of a segment (compaction leaves such holes) belongs to exactly one of them.
 func check(items []command.Item) error {
 	for i := 1; i < len(items); i++ {
@@ -158,7 +158,7 @@ func (m *Manifests) Forget(tp kafka.TopicIDPartition) {
 	}
 }
 
-// Has tells whether the manifest of a partition, as it is now, has an object, or may have it in a part that cannot be
+// Has reports whether the manifest of a partition, as it is now, has an object, or may have it in a part that cannot be
 // read. Of a topic that has gone there is none.
 func (m *Manifests) Has(ctx context.Context, key segment.Key) (bool, error) {
 	m.Forget(key.Partition)
@@ -180,7 +180,7 @@ func (m *Manifests) Has(ctx context.Context, key segment.Key) (bool, error) {
 	return false, nil
 }
 
-// IsDamaged tells whether an error says that a sealed object is damaged or has gone, and so will stay.
+// IsDamaged reports whether an error says that a sealed object is damaged or has gone, and so will stay.
 func IsDamaged(err error) bool {
 	var corrupt *CorruptError
 	return errors.As(err, &corrupt) || errors.Is(err, objectstore.ErrNotFound)
@@ -190,14 +190,14 @@ func IsDamaged(err error) bool {
 func (m *Manifests) Open(ctx context.Context, tp kafka.TopicIDPartition, reference command.Reference) (
 	[]command.Item, error,
 ) {
-	topic, found := m.options.Source.Image().HeadingByID(tp.ID)
+	topic, found := m.options.Source.Image().TopicInfoByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("topic %s is not known on this broker: %w", tp.ID, kafka.NotLeaderOrFollower)
 	}
 	return m.load(ctx, m.keyOf(topic, tp, reference), reference)
 }
 
-func (m *Manifests) keyOf(topic image.Heading, tp kafka.TopicIDPartition, item command.Item) segment.Key {
+func (m *Manifests) keyOf(topic image.TopicInfo, tp kafka.TopicIDPartition, item command.Item) segment.Key {
 	return segment.KeyOfItem(topic.OriginID(m.options.ClusterID, item.Summary().Origin()), tp, item)
 }
 

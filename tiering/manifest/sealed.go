@@ -198,7 +198,7 @@ func (e *CorruptError) Error() string {
 // Unwrap gives the reason, and that whoever needs the object may ask again once it is repaired.
 func (e *CorruptError) Unwrap() []error { return []error{kafka.KafkaStorageError, e.Err} }
 
-// IsCorrupt tells whether an error says that a sealed object is damaged.
+// IsCorrupt reports whether an error says that a sealed object is damaged.
 func IsCorrupt(err error) bool {
 	var damage *CorruptError
 	return errors.As(err, &damage)

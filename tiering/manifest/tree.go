@@ -27,7 +27,7 @@ type Tree struct {
 
 	manifests *Manifests
 	tp        kafka.TopicIDPartition
-	topic     image.Heading
+	topic     image.TopicInfo
 	items     []command.Item
 }
 

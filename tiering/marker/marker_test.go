@@ -106,7 +106,7 @@ func TestANodeJoinsWithTheObjectStoreOfTheClusterOnly(t *testing.T) {
 }
 
 // History 20: the bucket is away while a node restarts, and so is the controller.
-func TestHistory20ARestartNeedsNoProof(t *testing.T) {
+func TestARestartNeedsNoProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := open(t)
 		away := objectstore.NewFaulty(s.ours, nil)

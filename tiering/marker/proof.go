@@ -126,16 +126,17 @@ func (p *Proof) note() error {
 	return p.SyncStore()
 }
 
-// alone tells whether no other node has ever followed the metadata of this one.
+// alone reports whether no other node has ever followed the metadata of this one.
 func alone(img *image.Image) bool { return len(img.Voters) == 0 }
 
-// Shared tells whether the history that this node has can be seen by the others that serve, if there are any: a folder
-// that stands in for an object store cannot. A node goes on with its folder after others were refused because of it.
+// Shared reports whether the history that this node has can be seen by the others that serve, if there are any: a
+// folder that stands in for an object store cannot. A node goes on with its folder after others were refused because of
+// it.
 func (p *Proof) Shared(img *image.Image) bool {
 	return p.URL != "" || alone(img) || len(img.Brokers) == 1 && img.Brokers[0].ID == p.NodeID
 }
 
-// first tells whether no other broker has joined yet: then nobody has an object store that this node would have to
+// first reports whether no other broker has joined yet: then nobody has an object store that this node would have to
 // share.
 func (p *Proof) first(img *image.Image) bool {
 	return !slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return broker.ID != p.NodeID })
@@ -173,7 +174,7 @@ func (p *Proof) compare(ctx context.Context, wanted string) (settled bool, err e
 func (p *Proof) Answer(ctx context.Context, _ kafka.BrokerID, _ []byte) ([]byte, error) {
 	img := p.Image()
 	if p.URL == "" {
-		return nil, p.refuseLocal(img)
+		return nil, p.rejectLocal(img)
 	}
 	proved, err := p.proved()
 	if err != nil {
@@ -191,8 +192,8 @@ func (p *Proof) Answer(ctx context.Context, _ kafka.BrokerID, _ []byte) ([]byte,
 	return []byte(id), err
 }
 
-// refuseLocal keeps others from joining a cluster whose history lies in a folder of one node: they would not find it.
-func (p *Proof) refuseLocal(img *image.Image) error {
+// rejectLocal keeps others from joining a cluster whose history lies in a folder of one node: they would not find it.
+func (p *Proof) rejectLocal(img *image.Image) error {
 	for topic := range img.Topics() {
 		tiered := slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
 		if !tiered || topic.Attached() {

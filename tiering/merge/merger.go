@@ -145,7 +145,7 @@ func (m *Merger) due() (due []*task) {
 	return due
 }
 
-// turn makes one merge if one is due, and tells whether it has.
+// turn makes one merge if one is due, and reports whether it has.
 func (m *Merger) turn(ctx context.Context, t *task) bool {
 	var next step
 	leave, err := m.room.Enter(ctx, func() (weight int64, err error) {
@@ -200,7 +200,7 @@ func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	return next, m.options.Checkpointed(ctx, t.partition.ID().ID)
 }
 
-// holds tells whether a task still has the leader epoch and the limits of its partition.
+// holds reports whether a task still has the leader epoch and the limits of its partition.
 func (m *Merger) holds(t *task) bool {
 	known, found := m.options.Metadata.Image().PartitionByID(t.partition.ID())
 	return found && known.Epoch == t.epoch && limitsOf(t.partition.Config(), m.options.MaxBytes()) == t.limits

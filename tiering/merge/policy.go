@@ -47,10 +47,10 @@ func limitsOf(cfg *settings.TopicConfig, maxBytes int64) limits {
 	return l
 }
 
-// isSmall tells whether an object may be merged.
+// isSmall reports whether an object may be merged.
 func (l limits) isSmall(s command.Summary) bool { return s.DataBytes < l.bytes/worthParts }
 
-// isDense tells whether a sealed part of a manifest has no more objects than merging could leave of it: of two
+// isDense reports whether a sealed part of a manifest has no more objects than merging could leave of it: of two
 // neighbours one is not small then, or both span too much. Such a part is never loaded, so a history that is merged, or
 // was busy, costs no requests. The span is that of appends, which no stray timestamp stretches.
 func (l limits) isDense(s command.Summary) bool {
@@ -93,9 +93,9 @@ func earliest(times ...int64) int64 {
 	return first
 }
 
-// admits tells whether a group, of which only the last object is in doubt, may become one object. Retention goes by the
-// earlier of an object's largest timestamp and its last append: records that lack one of the two would go too early by
-// that of their neighbours.
+// admits reports whether a group, of which only the last object is in doubt, may become one object. Retention goes by
+// the earlier of an object's largest timestamp and its last append: records that lack one of the two would go too early
+// by that of their neighbours.
 func (l limits) admits(g group) bool {
 	first, last := g.objects[0], g.objects[len(g.objects)-1]
 	return g.bytes <= l.bytes && len(g.objects) <= maxRun &&

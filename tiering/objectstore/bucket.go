@@ -19,7 +19,7 @@ type Bucket interface {
 	// or the new one. When it returns nil the object is durable; when it fails, the outcome is unknown. size is never
 	// 0. body is read at most a few times, from several goroutines, and never after Put has returned.
 	Put(ctx context.Context, key string, body io.ReaderAt, size int64, options PutOptions) error
-	// PutIfAbsent stores a small object unless the key exists, and tells whether it did. Of any number of racing calls
+	// PutIfAbsent stores a small object unless the key exists, and reports whether it did. Of any number of racing calls
 	// one wins. data should name its writer: that is how a retry recognises its own earlier success.
 	PutIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error)
 	// Get fills dst from the given offset of the object. It returns fewer bytes only with an error, which is

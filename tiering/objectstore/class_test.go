@@ -22,9 +22,9 @@ func TestAStoreDoesNotOpenWithAClassThatCannotBeUsed(t *testing.T) {
 			network.intercept = func(request *http.Request, _ []byte) *http.Response {
 				switch {
 				case request.Header.Get(classHeader) == "UNKNOWN":
-					return refusal(400, "InvalidStorageClass", "The storage class you specified is not valid")
+					return rejection(400, "InvalidStorageClass", "The storage class you specified is not valid")
 				case request.Method == http.MethodGet && strings.HasSuffix(request.URL.Path, "-in-class"):
-					return refusal(403, "InvalidObjectState", "The operation is not valid for the object's storage class")
+					return rejection(403, "InvalidObjectState", "The operation is not valid for the object's storage class")
 				}
 				return nil
 			}
@@ -105,7 +105,7 @@ func TestAnArchivedObjectIsNamedAndNotRetried(t *testing.T) {
 		}
 		network.intercept = func(*http.Request, []byte) *http.Response {
 			requests++
-			return refusal(403, "InvalidObjectState", "The operation is not valid for the object's storage class")
+			return rejection(403, "InvalidObjectState", "The operation is not valid for the object's storage class")
 		}
 		_, err = store.Get(t.Context(), "old.seg", 0, make([]byte, 1))
 		if !errors.Is(err, ErrArchived) || requests != 1 || !strings.Contains(err.Error(), "bucket/folder/old.seg") ||

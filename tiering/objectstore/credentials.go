@@ -130,7 +130,7 @@ func (c *credentialCache) renew(ctx context.Context) (credentials, error) {
 	return found, nil
 }
 
-// forget has the credentials fetched anew before they are used again, and tells whether that can be expected to help:
+// forget has the credentials fetched anew before they are used again, and reports whether that can be expected to help:
 // those that do not expire are what somebody has set.
 func (c *credentialCache) forget() bool {
 	c.mu.Lock()

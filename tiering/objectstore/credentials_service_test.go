@@ -78,7 +78,7 @@ func (s *credentialService) credentialsOf(t *testing.T, scheme string) fetchCred
 
 // A service that takes a request and never answers must not keep anybody waiting who has credentials that are good, nor
 // anybody else for longer than it takes to ask again.
-func TestF30ACredentialsServiceThatNeverAnswersIsAskedAgain(t *testing.T) {
+func TestACredentialsServiceThatNeverAnswersIsAskedAgain(t *testing.T) {
 	for _, scheme := range []string{schemeS3, schemeMinio} {
 		t.Run(scheme, func(t *testing.T) {
 			setCredentials(t)

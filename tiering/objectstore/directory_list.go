@@ -75,7 +75,7 @@ func (l *lister) list(ctx context.Context, folder string) error {
 	return nil
 }
 
-// wants tells whether an object with this key, or one below it, may have to be visited.
+// wants reports whether an object with this key, or one below it, may have to be visited.
 func (l *lister) wants(key string) bool {
 	below := key + "/"
 	if !strings.HasPrefix(key, l.prefix) && !strings.HasPrefix(l.prefix, below) {

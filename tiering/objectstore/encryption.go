@@ -112,7 +112,7 @@ func (s *S3) withKey(request func(sseHeaders) error) error {
 	if keys == nil {
 		return request(nil)
 	}
-	var refusal error
+	var rejection error
 	first := int(keys.fitted.Load())
 	for i := range keys.choices {
 		choice := (first + i) % len(keys.choices)
@@ -125,13 +125,13 @@ func (s *S3) withKey(request func(sseHeaders) error) error {
 			return err
 		}
 		if choice == 0 {
-			refusal = err
+			rejection = err
 		}
 	}
-	return refusal
+	return rejection
 }
 
-// mayBeWrongKey tells whether another key may help. Stores differ in the code, and an answer to HEAD has none.
+// mayBeWrongKey reports whether another key may help. Stores differ in the code, and an answer to HEAD has none.
 func mayBeWrongKey(said storeAnswer) bool {
 	return (said.status == http.StatusBadRequest || said.status == http.StatusForbidden) &&
 		!isExpired(said.code) && kindOfCode(said.code) != ErrUnavailable

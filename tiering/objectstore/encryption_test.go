@@ -19,9 +19,9 @@ import (
 type encrypting struct {
 	*standIn
 
-	mu      sync.Mutex             // guards the fields below
-	written map[string]http.Header // what each object was put with, by path
-	refused int
+	mu       sync.Mutex             // guards the fields below
+	written  map[string]http.Header // what each object was put with, by path
+	rejected int
 }
 
 func newEncrypting(t *testing.T) *encrypting {
@@ -49,10 +49,10 @@ func (e *encrypting) check(request *http.Request, _ []byte) *http.Response {
 		if sent.Get(sseHeader) == "" && (!exists || has == got) {
 			return nil
 		}
-		e.refused++
-		response := refusal(400, "InvalidRequest", "The object was stored using another form of Server Side Encryption.")
+		e.rejected++
+		response := rejection(400, "InvalidRequest", "The object was stored using another form of Server Side Encryption.")
 		if has != "" && got != "" {
-			response = refusal(403, "AccessDenied", "not the key of the object: "+got)
+			response = rejection(403, "AccessDenied", "not the key of the object: "+got)
 		}
 		if kind == "head_object" {
 			return answer(response.StatusCode, "")
@@ -147,8 +147,8 @@ func TestEachRequestSaysOfEncryptionWhatItMust(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				if server.refused > 0 {
-					t.Errorf("%d requests were refused", server.refused)
+				if server.rejected > 0 {
+					t.Errorf("%d requests were refused", server.rejected)
 				}
 			})
 		}
@@ -172,9 +172,9 @@ func TestObjectsAreReadWithTheKeyThatTheyWereWrittenWith(t *testing.T) {
 				if err := readName(t, both, name); err != nil {
 					t.Error(err)
 				}
-				before := server.refused
-				if err := readName(t, both, name); err != nil || server.refused != before {
-					t.Errorf("to read %s again took %d more requests: %v", name, server.refused-before, err)
+				before := server.rejected
+				if err := readName(t, both, name); err != nil || server.rejected != before {
+					t.Errorf("to read %s again took %d more requests: %v", name, server.rejected-before, err)
 				}
 			}
 			err := readName(t, old, "new")
@@ -210,7 +210,7 @@ func TestAMissingKeyOfEncryptionIsNotAMissingObject(t *testing.T) {
 	for _, scheme := range []string{schemeS3, schemeMinio} {
 		server := newEncrypting(t)
 		store := server.open(t, scheme, "&sse=kms")
-		server.intercept = func(*http.Request, []byte) *http.Response { return refusal(404, "kms:KeyNotFound", "no such key") }
+		server.intercept = func(*http.Request, []byte) *http.Response { return rejection(404, "kms:KeyNotFound", "no such key") }
 		_, err := store.Get(t.Context(), "object", 0, make([]byte, 1))
 		if !errors.Is(err, ErrDenied) || !strings.Contains(store.advice(err), "sse_kms_key") {
 			t.Errorf("%s: %v%s", scheme, err, store.advice(err))

@@ -295,7 +295,7 @@ func parseS3URL(location *url.URL) (S3Config, error) {
 	return s3Config, err
 }
 
-// isEndpoint tells whether a text is the URL of a host and nothing more.
+// isEndpoint reports whether a text is the URL of a host and nothing more.
 func isEndpoint(text string) bool {
 	endpoint, err := url.Parse(text)
 	return err == nil && (endpoint.Scheme == "http" || endpoint.Scheme == "https") && endpoint.Host != "" &&

@@ -15,17 +15,17 @@ func TestAStoreThatCannotBeUsedIsRefusedAtTheStart(t *testing.T) {
 		response *http.Response
 		want     []string
 	}{
-		"another region": {refusal(400, "AuthorizationHeaderMalformed",
+		"another region": {rejection(400, "AuthorizationHeaderMalformed",
 			"the region 'eu-west-1' is wrong; expecting 'us-west-2'"),
 			[]string{"the bucket is in region us-west-2, not in eu-west-1", "set region=us-west-2"}},
-		"another region, as versitygw says it": {refusal(400, "AuthorizationHeaderMalformed",
+		"another region, as versitygw says it": {rejection(400, "AuthorizationHeaderMalformed",
 			`the region "eu-west-1" is wrong; expecting "us-east-1"`),
 			[]string{"the bucket is in region us-east-1, not in eu-west-1", "set region=us-east-1"}},
-		"an unknown access key, as versitygw says it": {refusal(404, "XAdminUserNotFound", "No user exists"),
+		"an unknown access key, as versitygw says it": {rejection(404, "XAdminUserNotFound", "No user exists"),
 			[]string{"404 XAdminUserNotFound", "check the credentials"}},
-		"no bucket": {refusal(404, "NoSuchBucket", "The specified bucket does not exist"),
+		"no bucket": {rejection(404, "NoSuchBucket", "The specified bucket does not exist"),
 			[]string{"404 NoSuchBucket", "create the bucket or correct its name"}},
-		"denied": {refusal(403, "AccessDenied", "Access Denied"),
+		"denied": {rejection(403, "AccessDenied", "Access Denied"),
 			[]string{"403 AccessDenied", "check the credentials"}},
 	} {
 		network := newStandIn(t)

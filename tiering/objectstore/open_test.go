@@ -129,7 +129,7 @@ func TestAddressingSuitsTheStore(t *testing.T) {
 		store, asked := newStandIn(t), ""
 		store.intercept = func(request *http.Request, _ []byte) *http.Response {
 			asked = request.URL.Host + request.URL.Path
-			return refusal(403, "AccessDenied", "Access Denied")
+			return rejection(403, "AccessDenied", "Access Denied")
 		}
 		if _, _, err := openWith(t, location, store); !errors.Is(err, ErrDenied) || !strings.HasPrefix(asked+"/", want) {
 			t.Errorf("%s: asked %s, %v", location, asked, err)
@@ -177,7 +177,7 @@ func TestAStoreThatRefusesChecksumsIsUsedWithoutThem(t *testing.T) {
 				network.intercept = func(request *http.Request, _ []byte) *http.Response {
 					for name := range request.Header {
 						if strings.HasPrefix(strings.ToLower(name), "x-amz-checksum-") {
-							return refusal(400, "InvalidRequest", "unsupported header")
+							return rejection(400, "InvalidRequest", "unsupported header")
 						}
 					}
 					if request.Method == http.MethodPut && request.Header.Get("X-Amz-Content-Sha256") == "UNSIGNED-PAYLOAD" {
@@ -207,13 +207,13 @@ func TestAStoreThatRefusesChecksumsIsUsedWithoutThem(t *testing.T) {
 }
 
 // What shows only once there is a large segment, or garbage, is told at the start.
-func TestF31AProbeTellsThatAStoreTakesNoUploadsInParts(t *testing.T) {
+func TestAProbeTellsThatAStoreTakesNoUploadsInParts(t *testing.T) {
 	setCredentials(t)
 	for _, scheme := range []string{schemeS3, schemeMinio} {
 		network := newStandIn(t)
 		network.intercept = func(request *http.Request, _ []byte) *http.Response {
 			if request.URL.Query().Has("uploads") {
-				return refusal(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
+				return rejection(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
 			}
 			return nil
 		}
@@ -226,7 +226,7 @@ func TestF31AProbeTellsThatAStoreTakesNoUploadsInParts(t *testing.T) {
 }
 
 // F36: Google's store refuses what Amazon's library signs, and takes what MinIO's does.
-func TestF36ARefusedSignatureNamesTheOtherLibrary(t *testing.T) {
+func TestARefusedSignatureNamesTheOtherLibrary(t *testing.T) {
 	setCredentials(t)
 	for location, want := range map[string]bool{
 		"s3://bucket?endpoint=https://store":    true,
@@ -235,7 +235,7 @@ func TestF36ARefusedSignatureNamesTheOtherLibrary(t *testing.T) {
 	} {
 		network := newStandIn(t)
 		network.intercept = func(*http.Request, []byte) *http.Response {
-			return refusal(403, "SignatureDoesNotMatch", "Access denied.")
+			return rejection(403, "SignatureDoesNotMatch", "Access denied.")
 		}
 		_, _, err := openWith(t, location, network)
 		if err == nil || strings.Contains(err.Error(), "need minio:// instead of s3://") != want ||
@@ -309,7 +309,7 @@ func TestAStoreThatIsAwayIsProbedAgainUntilItIsBack(t *testing.T) {
 }
 
 // Where a node and its store start together, the bucket is there a second or two after the store is.
-func TestF53ABucketIsMadeSoonAfterItsStoreHasStarted(t *testing.T) {
+func TestABucketIsMadeSoonAfterItsStoreHasStarted(t *testing.T) {
 	setCredentials(t)
 	for _, scheme := range []string{schemeS3, schemeMinio} {
 		for _, after := range []time.Duration{3 * time.Second, 5 * time.Second, 17 * time.Second, 5 * time.Minute} {

@@ -60,7 +60,7 @@ func TestABucketThatDoesNotTellOfItsRulesIsUsed(t *testing.T) {
 	network := newStandIn(t)
 	network.intercept = func(request *http.Request, _ []byte) *http.Response {
 		if query := request.URL.Query(); query.Has("versioning") || query.Has("lifecycle") {
-			return refusal(501, "NotImplemented", "x")
+			return rejection(501, "NotImplemented", "x")
 		}
 		return nil
 	}
@@ -72,9 +72,9 @@ func TestABucketThatDoesNotTellOfItsRulesIsUsed(t *testing.T) {
 func TestAProbeTellsOfClocksThatDiffer(t *testing.T) {
 	setCredentials(t)
 	for _, test := range []struct {
-		ahead   time.Duration
-		refused bool
-		want    string
+		ahead    time.Duration
+		rejected bool
+		want     string
 	}{
 		{time.Minute, false, ""},
 		{7 * time.Minute, false, "clock is 7m0s behind the store's"},
@@ -85,9 +85,9 @@ func TestAProbeTellsOfClocksThatDiffer(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := newStandIn(t)
 				network.clock = test.ahead
-				if test.refused {
+				if test.rejected {
 					network.intercept = func(*http.Request, []byte) *http.Response {
-						return refusal(403, "RequestTimeTooSkewed", "The difference between the request time and the server's time is "+
+						return rejection(403, "RequestTimeTooSkewed", "The difference between the request time and the server's time is "+
 							"too large.")
 					}
 				}

@@ -36,12 +36,12 @@ var _ Bucket = readOnly{}
 
 // Put implements Bucket.
 func (r readOnly) Put(_ context.Context, key string, _ io.ReaderAt, _ int64, _ PutOptions) error {
-	return r.refuse(OpPut, key)
+	return r.reject(OpPut, key)
 }
 
 // PutIfAbsent implements Bucket.
 func (r readOnly) PutIfAbsent(_ context.Context, key string, _ []byte) (bool, error) {
-	return false, r.refuse(OpPutIfAbsent, key)
+	return false, r.reject(OpPutIfAbsent, key)
 }
 
 // Delete implements Bucket.
@@ -49,10 +49,10 @@ func (r readOnly) Delete(_ context.Context, keys ...string) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	return r.refuse(OpDelete, keys[0])
+	return r.reject(OpDelete, keys[0])
 }
 
-func (r readOnly) refuse(operation Operation, key string) error {
+func (r readOnly) reject(operation Operation, key string) error {
 	return localFailure(operation, r.place, key, ErrDenied, errReadOnly)
 }
 
@@ -66,5 +66,5 @@ func (r readOnly) ListVersions(ctx context.Context, prefix string, visit func(Ve
 
 // DeleteVersion implements Versions.
 func (r readOnly) DeleteVersion(_ context.Context, version Version) error {
-	return r.refuse(OpDelete, version.Key)
+	return r.reject(OpDelete, version.Key)
 }

@@ -45,7 +45,7 @@ func TestAReaderOnlyReads(t *testing.T) {
 		if _, err := store.Get(t.Context(), "key", 0, data); err != nil || string(data) != "text" {
 			t.Errorf("%s: read %q, %v", scheme, data, err)
 		}
-		refuseWrites(t, store)
+		rejectWrites(t, store)
 		for _, request := range network.took() {
 			if !strings.HasPrefix(request, http.MethodGet+" ") {
 				t.Errorf("%s: a reader asked for %s", scheme, request)
@@ -54,7 +54,7 @@ func TestAReaderOnlyReads(t *testing.T) {
 	}
 }
 
-func refuseWrites(t *testing.T, store *Store) {
+func rejectWrites(t *testing.T, store *Store) {
 	t.Helper()
 	_, absent := store.PutIfAbsent(t.Context(), "other", []byte("x"))
 	for _, err := range []error{
@@ -72,9 +72,9 @@ func refuseWrites(t *testing.T, store *Store) {
 func TestAReaderIsToldWhatIsWrong(t *testing.T) {
 	setCredentials(t)
 	for want, response := range map[string]*http.Response{
-		"404 NoSuchBucket": refusal(404, "NoSuchBucket", "The specified bucket does not exist"),
-		"allowed to list the bucket and read its objects":    refusal(403, "AccessDenied", "Access Denied"),
-		"set region=us-west-2 in the store's URL (firn.obje": refusal(400, "AuthorizationHeaderMalformed", "expecting 'us-west-2'"),
+		"404 NoSuchBucket": rejection(404, "NoSuchBucket", "The specified bucket does not exist"),
+		"allowed to list the bucket and read its objects":    rejection(403, "AccessDenied", "Access Denied"),
+		"set region=us-west-2 in the store's URL (firn.obje": rejection(400, "AuthorizationHeaderMalformed", "expecting 'us-west-2'"),
 	} {
 		network, requests := newStandIn(t), 0
 		network.intercept = func(*http.Request, []byte) *http.Response {
@@ -116,7 +116,7 @@ func TestAReaderMakesNoFolder(t *testing.T) {
 	if _, err := store.Get(t.Context(), "a/key", 2, data); err != nil || string(data) != "xt" {
 		t.Errorf("read %q, %v", data, err)
 	}
-	refuseWrites(t, store)
+	rejectWrites(t, store)
 	if names, err := fsys.List("/data/bucket"); err != nil || len(names) != 1 {
 		t.Errorf("the folder holds %q, %v", names, err)
 	}

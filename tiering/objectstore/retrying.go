@@ -29,7 +29,7 @@ func (r *Retrying) Put(ctx context.Context, key string, body io.ReaderAt, size i
 }
 
 // PutIfAbsent implements Bucket. If an attempt failed, which may mean that only its answer was lost, and a later one
-// finds the key taken, what it holds tells whether it was this call that took it.
+// finds the key taken, what it holds reports whether it was this call that took it.
 func (r *Retrying) PutIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error) {
 	attempts := 0
 	what := attemptOf{operation: OpPutIfAbsent, key: key, bytes: int64(len(data))}
@@ -45,7 +45,7 @@ func (r *Retrying) PutIfAbsent(ctx context.Context, key string, data []byte) (cr
 	return created && err == nil, err
 }
 
-// holds tells whether an object exists and has exactly the given content.
+// holds reports whether an object exists and has exactly the given content.
 func holds(ctx context.Context, bucket Bucket, key string, data []byte) (bool, error) {
 	info, err := bucket.Stat(ctx, key)
 	if errors.Is(err, ErrNotFound) || err == nil && info.Size != int64(len(data)) {

@@ -286,7 +286,7 @@ func TestMetricsCountAttemptsBytesRetriesAndFailuresByStatus(t *testing.T) {
 		store.intercept = func(request *http.Request, _ []byte) *http.Response {
 			if failures > 0 {
 				failures--
-				return refusal(503, "SlowDown", "x")
+				return rejection(503, "SlowDown", "x")
 			}
 			return nil
 		}

@@ -237,7 +237,7 @@ func (s *S3) Delete(ctx context.Context, keys ...string) error {
 			continue
 		}
 		err := s.deleteBatch(ctx, some)
-		if len(some) > 1 && isRefusal(ctx, err) {
+		if len(some) > 1 && isRejection(ctx, err) {
 			err = s.deleteOneByOne(ctx, some, err)
 		}
 		if err != nil {
@@ -248,13 +248,13 @@ func (s *S3) Delete(ctx context.Context, keys ...string) error {
 }
 
 // deleteOneByOne deletes what the store would not delete together, and remembers that if it helps.
-func (s *S3) deleteOneByOne(ctx context.Context, keys []string, refusal error) error {
+func (s *S3) deleteOneByOne(ctx context.Context, keys []string, rejection error) error {
 	if s.deleteBatch(ctx, keys[:1]) != nil || s.deleteEach(ctx, keys[1:]) != nil {
-		return refusal // the first error is the one to look into
+		return rejection // the first error is the one to look into
 	}
 	if s.oneByOne.CompareAndSwap(false, true) {
 		s.retrier.logger.Warn("object store rejects multi-object deletes; deleting objects one by one",
-			"bucket", s.name(), "err", refusal)
+			"bucket", s.name(), "err", rejection)
 	}
 	return nil
 }

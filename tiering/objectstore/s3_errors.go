@@ -56,7 +56,7 @@ var errUploadGone = errors.New("the multipart upload no longer exists")
 var errPlainNotFound = errors.New("the response has no S3 error code: check the endpoint and any proxy in front of " +
 	"the store")
 
-// isExpired tells whether fresh credentials may help.
+// isExpired reports whether fresh credentials may help.
 func isExpired(code string) bool {
 	switch code {
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired", "InvalidAccessKeyId",
@@ -181,8 +181,8 @@ func (s *S3) explainRegion(result *Error, said storeAnswer) {
 		region = match[1]
 	}
 	redirected := said.status/100 == 3 || said.code == codeRedirect
-	refused := redirected || said.code == codeBadRegion || said.status == http.StatusBadRequest
-	if region != "" && region != s.config.Region && refused {
+	rejected := redirected || said.code == codeBadRegion || said.status == http.StatusBadRequest
+	if region != "" && region != s.config.Region && rejected {
 		result.Kind = nil
 		result.Err = &regionError{given: s.config.Region, expected: region}
 	}

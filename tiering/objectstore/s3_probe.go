@@ -127,9 +127,9 @@ func describeSkew(skew time.Duration) string {
 func (s *Store) noteSkew(err error) error {
 	skew := s.traffic.skew()
 	var failure *Error
-	refused := errors.As(err, &failure) && strings.Contains(failure.Status, "RequestTimeTooSkewed")
+	rejected := errors.As(err, &failure) && strings.Contains(failure.Status, "RequestTimeTooSkewed")
 	switch {
-	case refused && skew.Abs() > skewNoted:
+	case rejected && skew.Abs() > skewNoted:
 		return &skewError{err, skew}
 	case skew.Abs() > skewNoted:
 		s.logger.Warn("clock skew with the object store: requests are rejected once it reaches 15 minutes; synchronize the "+

@@ -155,7 +155,7 @@ func (u *upload) complete(ctx context.Context, parts []uploadedPart) error {
 	})
 }
 
-// arrived tells whether the store has completed the upload, though the answer that says so was lost: it has forgotten
+// arrived reports whether the store has completed the upload, though the answer that says so was lost: it has forgotten
 // the upload then, as it has one that was given up, and has the object.
 func (u *upload) arrived(ctx context.Context) bool {
 	head, err := u.s.ownHead(ctx, u.key)
@@ -236,7 +236,7 @@ func (e *bodyError) Error() string { return "reading the body: " + e.err.Error()
 // Unwrap implements errors.Unwrap.
 func (e *bodyError) Unwrap() error { return e.err }
 
-// isBodyError tells whether the caller's bytes, not the store, failed. A caller's cancellation is neither.
+// isBodyError reports whether the caller's bytes, not the store, failed. A caller's cancellation is neither.
 func isBodyError(err error) bool {
 	var body *bodyError
 	return errors.As(err, &body) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)

@@ -14,28 +14,28 @@ import (
 
 // F31: older releases of MinIO, Dell ECS and others take a deletion of several keys with Content-MD5 only. Others know
 // no such deletions at all.
-func TestF31SeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
+func TestSeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, under underFunc) {
 		for name, test := range map[string]struct {
-			refuse func(request *http.Request, body []byte) *http.Response
+			reject func(request *http.Request, body []byte) *http.Response
 			want   []string // for three keys, twice
 		}{
 			"with Content-MD5": {func(request *http.Request, body []byte) *http.Response {
 				sum := md5.Sum(body)
 				if request.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) {
-					return refusal(400, "MissingContentMD5", "Missing required header for this request: Content-Md5.")
+					return rejection(400, "MissingContentMD5", "Missing required header for this request: Content-Md5.")
 				}
 				return nil
 			}, []string{"POST /", "POST /"}},
 			"one by one": {func(*http.Request, []byte) *http.Response {
-				return refusal(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
+				return rejection(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
 			}, []string{"DELETE /a", "DELETE /a", "DELETE /b", "DELETE /b", "DELETE /c", "DELETE /c"}},
 		} {
 			t.Run(name, func(t *testing.T) {
 				store := newStandIn(t)
 				store.intercept = func(request *http.Request, body []byte) *http.Response {
 					if request.URL.Query().Has("delete") {
-						return test.refuse(request, body)
+						return test.reject(request, body)
 					}
 					return nil
 				}
@@ -61,7 +61,7 @@ func TestF31SeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
 }
 
 // F41: the store has put an upload's parts together, and its answer is lost.
-func TestF41AnUploadWhoseLastAnswerIsLostIsNotSentAgain(t *testing.T) {
+func TestAnUploadWhoseLastAnswerIsLostIsNotSentAgain(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, under underFunc) {
 		data := bytes.Repeat([]byte("firn"), 17<<10) // five parts
 		for name, test := range map[string]struct {
@@ -114,7 +114,7 @@ func TestF41AnUploadWhoseLastAnswerIsLostIsNotSentAgain(t *testing.T) {
 }
 
 // F40: whatever somebody else has put into the bucket, what is ours is listed.
-func TestF40ForeignKeysDoNotEndAListing(t *testing.T) {
+func TestForeignKeysDoNotEndAListing(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, under underFunc) {
 		store := newStandIn(t)
 		bucket, client, _ := under(t, store)

@@ -86,22 +86,22 @@ func TestAnswersOfAStoreMeanWhatTheyShould(t *testing.T) {
 			status   string
 			text     string
 		}{
-			{"TI-13 asked to slow down", refusal(503, "SlowDown", "Please reduce your request rate."), ErrUnavailable,
+			{"TI-13 asked to slow down", rejection(503, "SlowDown", "Please reduce your request rate."), ErrUnavailable,
 				"503 SlowDown", "Please reduce your request rate."},
-			{"TI-13 an internal error", refusal(500, "InternalError", "We encountered an internal error."), ErrUnavailable,
+			{"TI-13 an internal error", rejection(500, "InternalError", "We encountered an internal error."), ErrUnavailable,
 				"500 InternalError", ""},
 			{"a gateway without a body", answer(502, ""), ErrUnavailable, "502 BadGateway", ""},
 			{"too many requests", answer(429, ""), ErrUnavailable, "429 TooManyRequests", ""},
-			{"a request that took too long", refusal(400, "RequestTimeout", "Idle"), ErrUnavailable, "400 RequestTimeout", ""},
-			{"a conflicting write", refusal(409, "OperationAborted", "conflict"), ErrUnavailable, "409 OperationAborted", ""},
-			{"bytes damaged on the way", refusal(400, "BadDigest", "mismatch"), ErrUnavailable, "400 BadDigest", ""},
-			{"access denied", refusal(403, "AccessDenied", "Access Denied"), ErrDenied, "403 AccessDenied", "Access Denied"},
-			{"a wrong secret", refusal(403, "SignatureDoesNotMatch", "no match"), ErrDenied, "403 SignatureDoesNotMatch", ""},
-			{"TI-20 an expired token", refusal(400, "ExpiredToken", "expired"), ErrUnavailable, "400 ExpiredToken", ""},
-			{"a bad request", refusal(400, "InvalidArgument", "x"), nil, "400 InvalidArgument", ""},
-			{"something not built", refusal(501, "NotImplemented", "x"), nil, "501 NotImplemented", ""},
-			{"a missing bucket", refusal(404, "NoSuchBucket", "x"), nil, "404 NoSuchBucket", ""},
-			{"TI-17 another region", refusal(400, "AuthorizationHeaderMalformed",
+			{"a request that took too long", rejection(400, "RequestTimeout", "Idle"), ErrUnavailable, "400 RequestTimeout", ""},
+			{"a conflicting write", rejection(409, "OperationAborted", "conflict"), ErrUnavailable, "409 OperationAborted", ""},
+			{"bytes damaged on the way", rejection(400, "BadDigest", "mismatch"), ErrUnavailable, "400 BadDigest", ""},
+			{"access denied", rejection(403, "AccessDenied", "Access Denied"), ErrDenied, "403 AccessDenied", "Access Denied"},
+			{"a wrong secret", rejection(403, "SignatureDoesNotMatch", "no match"), ErrDenied, "403 SignatureDoesNotMatch", ""},
+			{"TI-20 an expired token", rejection(400, "ExpiredToken", "expired"), ErrUnavailable, "400 ExpiredToken", ""},
+			{"a bad request", rejection(400, "InvalidArgument", "x"), nil, "400 InvalidArgument", ""},
+			{"something not built", rejection(501, "NotImplemented", "x"), nil, "501 NotImplemented", ""},
+			{"a missing bucket", rejection(404, "NoSuchBucket", "x"), nil, "404 NoSuchBucket", ""},
+			{"TI-17 another region", rejection(400, "AuthorizationHeaderMalformed",
 				"The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-central-1'"), nil,
 				"400 AuthorizationHeaderMalformed", "the bucket is in region eu-central-1, not in us-east-1"},
 			{"TI-17 a redirect to another region", redirect(), nil, "301 PermanentRedirect", "is in region ap-south-1"},
@@ -136,7 +136,7 @@ func wholeObject(text string) *http.Response {
 }
 
 func redirect() *http.Response {
-	response := refusal(301, "PermanentRedirect", "The bucket must be addressed using the specified endpoint.")
+	response := rejection(301, "PermanentRedirect", "The bucket must be addressed using the specified endpoint.")
 	response.Header.Set("X-Amz-Bucket-Region", "ap-south-1")
 	return response
 }
@@ -150,7 +150,7 @@ func TestAnOutageIsSatOut(t *testing.T) {
 			store.intercept = func(*http.Request, []byte) *http.Response {
 				asked++
 				if time.Since(started) < 3*time.Second {
-					return refusal(503, "SlowDown", "Please reduce your request rate.")
+					return rejection(503, "SlowDown", "Please reduce your request rate.")
 				}
 				return nil
 			}
@@ -167,13 +167,13 @@ func TestAnOutageIsSatOut(t *testing.T) {
 					t.Errorf("TI-14 the log lacks %s:\n%s", want, logged)
 				}
 			}
-			store.intercept = func(*http.Request, []byte) *http.Response { return refusal(500, "InternalError", "x") }
+			store.intercept = func(*http.Request, []byte) *http.Response { return rejection(500, "InternalError", "x") }
 			err := putString(t.Context(), bucket, "a/key", "text")
 			var failure *Error
 			if !errors.As(err, &failure) || !errors.Is(err, ErrUnavailable) || failure.Attempts != 8 {
 				t.Errorf("after all attempts: %v", err)
 			}
-			store.intercept = func(*http.Request, []byte) *http.Response { return refusal(403, "AccessDenied", "x") }
+			store.intercept = func(*http.Request, []byte) *http.Response { return rejection(403, "AccessDenied", "x") }
 			store.took()
 			if err := putString(t.Context(), bucket, "a/key", "text"); !errors.Is(err, ErrDenied) {
 				t.Errorf("denied: %v", err)
@@ -317,7 +317,7 @@ func TestTI20ExpiredCredentialsAreFetchedAnew(t *testing.T) {
 							request.Header.Get("X-Amz-Security-Token") == "token" {
 							return nil
 						}
-						return refusal(403, code, "The provided token has expired.")
+						return rejection(403, code, "The provided token has expired.")
 					}
 					if err := putString(t.Context(), bucket, "key", "text"); err != nil || fetched != 3 {
 						t.Errorf("credentials were fetched %d times: %v", fetched, err)
@@ -348,7 +348,7 @@ func TestOnlyThePartThatFailedIsSentAgain(t *testing.T) {
 				defer store.mu.Unlock()
 				if failures[part] > 0 {
 					failures[part]--
-					return refusal(500, "InternalError", "x")
+					return rejection(500, "InternalError", "x")
 				}
 				return nil
 			}
@@ -382,7 +382,7 @@ func TestAnUploadThatFailsIsAbortedAndOneThatWasTakenAwayBeginsAnew(t *testing.T
 			store := newStandIn(t)
 			store.intercept = func(request *http.Request, _ []byte) *http.Response {
 				if request.URL.Query().Get("partNumber") == "3" {
-					return refusal(403, "AccessDenied", "x")
+					return rejection(403, "AccessDenied", "x")
 				}
 				return nil
 			}
@@ -452,7 +452,7 @@ func TestPutIfAbsentWithoutTheStoresHelp(t *testing.T) {
 		store := newStandIn(t)
 		store.intercept = func(request *http.Request, _ []byte) *http.Response {
 			if request.Header.Get("If-None-Match") != "" {
-				return refusal(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
+				return rejection(501, "NotImplemented", "A header you provided implies functionality that is not implemented")
 			}
 			return nil
 		}

@@ -98,7 +98,7 @@ func answer(status int, body string) *http.Response {
 		ContentLength: int64(len(body)), ProtoMajor: 1, ProtoMinor: 1}
 }
 
-func refusal(status int, code, message string) *http.Response {
+func rejection(status int, code, message string) *http.Response {
 	return answer(status, fmt.Sprintf("<Error><Code>%s</Code><Message>%s</Message></Error>", code, message))
 }
 
@@ -117,16 +117,16 @@ func (s *standIn) serve(request *http.Request, body []byte) *http.Response {
 		return answer(http.StatusOK, "")
 	}
 	if s.noBucket || bucket == "" {
-		return refusal(http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist")
+		return rejection(http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist")
 	}
 	if declared := request.Header.Get("X-Amz-Checksum-Crc32c"); declared != "" && declared != checksumHeader(body) {
-		return refusal(http.StatusBadRequest, "BadDigest", "the checksum did not match")
+		return rejection(http.StatusBadRequest, "BadDigest", "the checksum did not match")
 	}
 	switch {
 	case query.Has("versioning"):
 		return answer(http.StatusOK, "<VersioningConfiguration>"+s.versioning+"</VersioningConfiguration>")
 	case query.Has("lifecycle") && s.lifecycle == "":
-		return refusal(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
+		return rejection(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	case query.Has("lifecycle"):
 		return answer(http.StatusOK, "<LifecycleConfiguration>"+s.lifecycle+"</LifecycleConfiguration>")
 	case query.Has("uploads") || query.Has("uploadId"):
@@ -153,7 +153,7 @@ func (s *standIn) serveObject(request *http.Request, key string, body []byte) *h
 	switch request.Method {
 	case http.MethodPut:
 		if request.Header.Get("If-None-Match") == "*" && exists {
-			return refusal(http.StatusPreconditionFailed, "PreconditionFailed", "it exists")
+			return rejection(http.StatusPreconditionFailed, "PreconditionFailed", "it exists")
 		}
 		s.objects[key] = body
 		delete(s.metadata, key)
@@ -163,7 +163,7 @@ func (s *standIn) serveObject(request *http.Request, key string, body []byte) *h
 		return answer(http.StatusNoContent, "")
 	}
 	if !exists {
-		response := refusal(http.StatusNotFound, "NoSuchKey", "The specified key does not exist.")
+		response := rejection(http.StatusNotFound, "NoSuchKey", "The specified key does not exist.")
 		if request.Method == http.MethodHead {
 			response.Body = http.NoBody
 		}
@@ -182,7 +182,7 @@ func (s *standIn) serveObject(request *http.Request, key string, body []byte) *h
 		s.t.Errorf("range %q: %v", request.Header.Get("Range"), err)
 	}
 	if first >= len(object) {
-		return refusal(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable")
+		return rejection(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable")
 	}
 	part := object[first:min(last+1, len(object))]
 	response := answer(http.StatusPartialContent, string(part))
@@ -247,7 +247,7 @@ func (s *standIn) deleteSome(body []byte) *http.Response {
 		Object []struct{ Key string }
 	}
 	if err := xml.Unmarshal(body, &request); err != nil {
-		return refusal(http.StatusBadRequest, "MalformedXML", err.Error())
+		return rejection(http.StatusBadRequest, "MalformedXML", err.Error())
 	}
 	for _, object := range request.Object {
 		delete(s.objects, object.Key)
@@ -271,7 +271,7 @@ func (s *standIn) serveUpload(request *http.Request, key string, body []byte) *h
 		return answer(http.StatusOK, "<InitiateMultipartUploadResult><UploadId>"+id+
 			"</UploadId></InitiateMultipartUploadResult>")
 	case upload == nil:
-		return refusal(http.StatusNotFound, "NoSuchUpload", "The specified upload does not exist.")
+		return rejection(http.StatusNotFound, "NoSuchUpload", "The specified upload does not exist.")
 	case request.Method == http.MethodPut:
 		number, _ := strconv.Atoi(query.Get("partNumber")) // 0 is no part that is asked for later
 		upload.parts[number] = body
@@ -294,14 +294,14 @@ func (s *standIn) complete(id string, upload *standInUpload, body []byte) *http.
 		}
 	}
 	if err := xml.Unmarshal(body, &request); err != nil {
-		return refusal(http.StatusBadRequest, "MalformedXML", err.Error())
+		return rejection(http.StatusBadRequest, "MalformedXML", err.Error())
 	}
 	var object bytes.Buffer
 	for i, part := range request.Part {
 		data := upload.parts[part.PartNumber]
 		if part.PartNumber != i+1 || strings.Trim(part.ETag, `"`) != fmt.Sprint("part", i+1) ||
 			part.ChecksumCRC32C != "" && part.ChecksumCRC32C != checksumHeader(data) {
-			return refusal(http.StatusBadRequest, "InvalidPart", fmt.Sprintf("part %d: %+v", i+1, part))
+			return rejection(http.StatusBadRequest, "InvalidPart", fmt.Sprintf("part %d: %+v", i+1, part))
 		}
 		object.Write(data)
 	}

@@ -186,7 +186,7 @@ func (s *Store) probeParts(ctx context.Context, key string, content []byte) erro
 	err := s.withoutChecksumsIfNeeded(ctx, func() error {
 		return s.s3.putMultipart(ctx, below(s.folder)+key, readerAt(content), int64(len(content)), PutOptions{})
 	})
-	if !isRefusal(ctx, err) {
+	if !isRejection(ctx, err) {
 		return err
 	}
 	s.logger.Error("object store rejects multipart uploads: SEGMENTS LARGER THAN 64 MIB CANNOT BE UPLOADED; set a "+
@@ -194,8 +194,8 @@ func (s *Store) probeParts(ctx context.Context, key string, content []byte) erro
 	return nil
 }
 
-// isRefusal tells whether a request failed for what it is: it was allowed and reached the store, and will never do.
-func isRefusal(ctx context.Context, err error) bool {
+// isRejection reports whether a request failed for what it is: it was allowed and reached the store, and will never do.
+func isRejection(ctx context.Context, err error) bool {
 	var failure *Error
 	return errors.As(err, &failure) && failure.Kind == nil && ctx.Err() == nil
 }
@@ -203,7 +203,7 @@ func isRefusal(ctx context.Context, err error) bool {
 // withoutChecksumsIfNeeded tries without checksums what a store refuses with them.
 func (s *Store) withoutChecksumsIfNeeded(ctx context.Context, put func() error) error {
 	err := put()
-	if s.s3 == nil || !isRefusal(ctx, err) || !s.s3.checksums.Load() {
+	if s.s3 == nil || !isRejection(ctx, err) || !s.s3.checksums.Load() {
 		return err
 	}
 	s.s3.checksums.Store(false)

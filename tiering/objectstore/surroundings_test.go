@@ -15,7 +15,7 @@ import (
 )
 
 // F37: who has told Amazon's tools where the store is need not tell firn. What the URL says is stronger.
-func TestF37TheStoreIsWhereAmazonsToolsLookForIt(t *testing.T) {
+func TestTheStoreIsWhereAmazonsToolsLookForIt(t *testing.T) {
 	for name, test := range map[string]struct {
 		env      map[string]string
 		location string
@@ -49,7 +49,7 @@ func TestF37TheStoreIsWhereAmazonsToolsLookForIt(t *testing.T) {
 			store, asked := newStandIn(t), ""
 			store.intercept = func(request *http.Request, _ []byte) *http.Response {
 				asked = request.URL.Scheme + "://" + request.URL.Host + strings.TrimSuffix(request.URL.Path, "/") + "/"
-				return refusal(403, "AccessDenied", "Access Denied")
+				return rejection(403, "AccessDenied", "Access Denied")
 			}
 			_, _, err := openWith(t, test.location, store)
 			if err == nil || asked != test.want && !strings.Contains(err.Error(), test.want) {
@@ -60,7 +60,7 @@ func TestF37TheStoreIsWhereAmazonsToolsLookForIt(t *testing.T) {
 }
 
 // A store whose certificate the system does not know is trusted if Amazon's tools are told to.
-func TestF37ACertificateIsKnownFromTheBundleOfAmazonsTools(t *testing.T) {
+func TestACertificateIsKnownFromTheBundleOfAmazonsTools(t *testing.T) {
 	setCredentials(t)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(answer http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(answer, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")

@@ -24,7 +24,7 @@ func (c *checker) checkUploads(ctx context.Context) (*StopError, error) {
 		if !known {
 			continue
 		}
-		topic, _ := c.metadata.Image().HeadingByID(tp.ID)
+		topic, _ := c.metadata.Image().TopicInfoByID(tp.ID)
 		lowestEpoch := max(topic.FirstEpoch, partition.Epoch-epochsOfOneHistory)
 		group.Go(func() error {
 			edge := checkpoint.Edge{ClusterID: c.cluster, Partition: tp, End: partition.Tier.End}
@@ -61,7 +61,7 @@ func uploadingPartitions(img *image.Image) map[kafka.TopicIDPartition]*image.Par
 func logEndsOf(img *image.Image, logEnd func(kafka.TopicPartition) (int64, bool)) map[kafka.TopicIDPartition]int64 {
 	ends := map[kafka.TopicIDPartition]int64{}
 	for tp, partition := range uploadingPartitions(img) {
-		topic, _ := img.HeadingByID(tp.ID)
+		topic, _ := img.TopicInfoByID(tp.ID)
 		if end, known := logEnd(kafka.TopicPartition{Topic: topic.Name, Partition: tp.Partition}); known {
 			ends[tp] = max(end, partition.Tier.End)
 		}

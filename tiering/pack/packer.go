@@ -103,10 +103,10 @@ func (p *Packer) Prepare(ctx context.Context, object *segment.Object, hints Hint
 
 func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 	img := p.options.Image()
-	topic, found := img.HeadingByID(prepared.Tail.Partition.ID)
+	topic, found := img.TopicInfoByID(prepared.Tail.Partition.ID)
 	deleted, isLast := img.Deleted(prepared.Tail.Partition.ID)
 	if isLast {
-		topic = deleted.Topic.Heading()
+		topic = deleted.Topic.TopicInfo()
 	} else if !found {
 		return
 	}

@@ -113,7 +113,7 @@ func findInPredecessor(ctx context.Context, bucket objectstore.Bucket, owner kaf
 			continue
 		}
 		if read, err := checkpoint.Read(ctx, bucket, cluster); err == nil {
-			if _, has := read.Image().Heading(topic); has {
+			if _, has := read.Image().TopicInfo(topic); has {
 				found, distance = cluster, len(claims)
 			}
 		}

@@ -33,7 +33,7 @@ type Continued struct {
 // Unchanged is what a cluster continues with if it has no bucket.
 func Unchanged(survivor *image.Image) *Continued {
 	c := &Continued{Plan: Plan{Links: survivor.Links(), TopicLinks: map[kafka.TopicID]*image.TopicLink{}}}
-	for topic := range survivor.Headings() {
+	for topic := range survivor.TopicInfos() {
 		c.TopicLinks[topic.ID] = topic.Link
 	}
 	return c

@@ -219,7 +219,7 @@ func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPa
 	return nil, nil
 }
 
-// isDamage tells whether an error says that an object is gone, cut short or not what it was, and so will stay.
+// isDamage reports whether an error says that an object is gone, cut short or not what it was, and so will stay.
 func isDamage(err error) bool {
 	return segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF)
 }

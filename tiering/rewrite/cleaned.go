@@ -27,7 +27,7 @@ func Noted(cleaned storage.Cleaned) command.Cleaned {
 	}
 }
 
-// KeepsCleaned tells whether the metadata can hold how far logs are cleaned. At level 0 it cannot, as it stores
+// KeepsCleaned reports whether the metadata can hold how far logs are cleaned. At level 0 it cannot, as it stores
 // what the first release reads.
 func KeepsCleaned(img *image.Image) bool { return img.FeatureLevel(command.Feature) > 0 }
 

@@ -10,7 +10,7 @@ import (
 
 // isHeld reports whether the segment is a compaction's, and this broker knows of a legal hold on its topic.
 func (s *Sink) isHeld() bool {
-	topic, found := s.log.options.Metadata.Image().HeadingByID(s.log.tp.ID)
+	topic, found := s.log.options.Metadata.Image().TopicInfoByID(s.log.tp.ID)
 	return s.compacts && found && settings.IsHeld(topic.Configs)
 }
 

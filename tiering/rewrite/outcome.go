@@ -20,9 +20,9 @@ func (r *Rewriter) WasCommitted(ctx context.Context, tp kafka.TopicIDPartition, 
 	bool, error,
 ) {
 	img := r.options.Metadata.Image()
-	topic, found := img.HeadingByID(tp.ID)
+	topic, found := img.TopicInfoByID(tp.ID)
 	if deleted, isDeleted := img.Deleted(tp.ID); isDeleted { // for its last upload
-		topic = deleted.Topic.Heading()
+		topic = deleted.Topic.TopicInfo()
 	} else if !found {
 		return false, kafka.UnknownTopicID
 	}

@@ -96,7 +96,7 @@ func (r *Rewriter) Prepare() error {
 type Log struct {
 	*Rewriter
 	tp    kafka.TopicIDPartition
-	topic image.Heading
+	topic image.TopicInfo
 	epoch kafka.LeaderEpoch
 	start int64 // the log start offset when the pass or merge began
 
@@ -112,7 +112,7 @@ type Log struct {
 // Log gives the remote part of a partition that this broker leads in its present epoch.
 func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 	img := r.options.Metadata.Image()
-	topic, found := img.HeadingByID(tp.ID)
+	topic, found := img.TopicInfoByID(tp.ID)
 	if !found {
 		return nil, fmt.Errorf("compact %s: %w", tp, kafka.UnknownTopicID)
 	}

@@ -73,7 +73,7 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 	}
 }
 
-// isPlaced tells whether the manifest has a segment.
+// isPlaced reports whether the manifest has a segment.
 func (l *Log) isPlaced(ctx context.Context, entry command.SegmentEntry) (bool, error) {
 	l.options.Manifests.Forget(l.tp)
 	tree, err := l.options.Manifests.Get(ctx, l.tp)

@@ -89,7 +89,7 @@ func (t *Tail) PositionForTimestamp(timestamp int64) int64 {
 	return t.Position(t.timeEntry(n - 1).offset)
 }
 
-// checkIndexes tells whether look-ups are safe: entries ascend and stay within the data and the range.
+// checkIndexes reports whether look-ups are safe: entries ascend and stay within the data and the range.
 func (t *Tail) checkIndexes() error {
 	last := offsetEntry{offset: t.IndexBaseOffset - 1, position: -1}
 	for i := range t.offsetEntries() {

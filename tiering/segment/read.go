@@ -143,7 +143,7 @@ func (c Contents) summary() Contents {
 	return c
 }
 
-// IsCorrupt tells whether an error says that an object (or the data to be put) is damaged, and so will stay.
+// IsCorrupt reports whether an error says that an object (or the data to be put) is damaged, and so will stay.
 func IsCorrupt(err error) bool {
 	var damage *CorruptError
 	return errors.As(err, &damage)

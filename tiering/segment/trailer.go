@@ -103,7 +103,7 @@ func ParseTrailer(data []byte) (Trailer, error) {
 // maxDataBytes bounds a trailer's claim such that sums cannot overflow; no store takes objects as large as this.
 const maxDataBytes = 1 << 50
 
-// check tells whether the trailer belongs to a segment object of a version that this package reads.
+// check reports whether the trailer belongs to a segment object of a version that this package reads.
 func (t Trailer) check() error {
 	if t.Kind != KindSegment {
 		return fmt.Errorf("the object is of kind %d, not a segment", t.Kind)

@@ -30,7 +30,7 @@ type damagedError struct{ err error }
 func (e *damagedError) Error() string { return e.err.Error() }
 func (e *damagedError) Unwrap() error { return e.err }
 
-// isLasting tells whether trying the same upload again is useless.
+// isLasting reports whether trying the same upload again is useless.
 func isLasting(err error) bool {
 	var damaged *damagedError
 	return errors.As(err, &damaged) || errors.Is(err, errMoved) || errors.Is(err, errRewritten)
@@ -146,7 +146,7 @@ func (t *Task) tail(log *storage.Log, job Job, id kafka.UUID) (segment.Tail, err
 	return tail, nil
 }
 
-// isThere tells whether a log has the segment of a job as it was planned.
+// isThere reports whether a log has the segment of a job as it was planned.
 func isThere(segments []storage.SegmentInfo, job Job) bool {
 	return slices.ContainsFunc(segments, func(s storage.SegmentInfo) bool {
 		return s.BaseOffset == job.SegmentBase && s.EndOffset == job.EndOffset

@@ -92,11 +92,11 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	if awaited := t.awaited.Load(); awaited <= state.Bound {
 		t.awaited.Store(0)
 	}
-	refusal := t.maySalvage()
-	state.Salvage = refusal == nil
+	rejection := t.maySalvage()
+	state.Salvage = rejection == nil
 	jobs, err := Plan(state, t.settings.Load().Hold)
-	if err == nil && refusal != nil {
-		err = blockedBy(state.Segments, from, refusal)
+	if err == nil && rejection != nil {
+		err = blockedBy(state.Segments, from, rejection)
 	}
 	if len(jobs) > 0 && log.AwaitsEpochs() {
 		return nil, errLacksEpochs
@@ -239,7 +239,7 @@ func (t *Task) settle(ctx context.Context, log *storage.Log) (image.TierState, e
 
 // origin is that of what this cluster writes.
 func (t *Task) origin() int {
-	topic, found := headingOf(t.options.Metadata.Image(), t.partition.ID.ID)
+	topic, found := topicInfoOf(t.options.Metadata.Image(), t.partition.ID.ID)
 	if !found {
 		return 0 // and no commit will find it
 	}

@@ -79,7 +79,7 @@ func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 // continues, because it may be what frees the disk. Under a legal hold it waits instead.
 func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, error) {
 	path, err := t.options.KeepCorrupt(log, base)
-	topic, _ := headingOf(t.options.Metadata.Image(), t.partition.ID.ID)
+	topic, _ := topicInfoOf(t.options.Metadata.Image(), t.partition.ID.ID)
 	switch {
 	case err == nil:
 		t.logger().Warn("kept a copy of a corrupt segment", "segment", base, "directory", path)

@@ -151,7 +151,7 @@ func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partiti
 // replaceLostMarkers gives the open transactions with uploaded records the outcome that the remote segments have. A
 // linked topic is left out: only an abort marker stops its copy after an undo.
 func (t *Task) replaceLostMarkers(ctx context.Context, last Last, tier *image.TierState) error {
-	topic, _ := headingOf(t.options.Metadata.Image(), last.Partition.ID.ID)
+	topic, _ := topicInfoOf(t.options.Metadata.Image(), last.Partition.ID.ID)
 	if t.uploader.outcomes == nil || tier.Segments == 0 || topic.Linked() {
 		return nil
 	}
@@ -234,10 +234,10 @@ func (t *Task) commitLast(ctx context.Context, commit command.CommitLastUpload) 
 	return nil
 }
 
-// headingOf finds the topic of a task, which may be deleted.
-func headingOf(img *image.Image, id kafka.TopicID) (image.Heading, bool) {
+// topicInfoOf finds the topic of a task, which may be deleted.
+func topicInfoOf(img *image.Image, id kafka.TopicID) (image.TopicInfo, bool) {
 	if deleted, found := img.Deleted(id); found {
-		return deleted.Topic.Heading(), true
+		return deleted.Topic.TopicInfo(), true
 	}
-	return img.HeadingByID(id)
+	return img.TopicInfoByID(id)
 }

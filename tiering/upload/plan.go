@@ -107,10 +107,10 @@ func lag(setting, localRetention int64) int64 {
 	return setting
 }
 
-// holds tells whether sealed segments are held back at all.
+// holds reports whether sealed segments are held back at all.
 func (h Hold) holds() bool { return h.LagMs > 0 && h.LagBytes > 0 }
 
-// releases tells whether a segment may be copied now.
+// releases reports whether a segment may be copied now.
 func (h Hold) releases(segment storage.SegmentInfo, newer []storage.SegmentInfo, now int64) bool {
 	if !h.holds() {
 		return true

@@ -17,11 +17,11 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // local makes segments with these borders, a hundred bytes each; the last is active.
-func local(borders ...int64) []storage.SegmentInfo {
+func local(bounds ...int64) []storage.SegmentInfo {
 	var infos []storage.SegmentInfo
-	for i := range borders[1:] {
+	for i := range bounds[1:] {
 		infos = append(infos, storage.SegmentInfo{
-			BaseOffset: borders[i], EndOffset: borders[i+1], Size: 100, Sealed: i+2 < len(borders),
+			BaseOffset: bounds[i], EndOffset: bounds[i+1], Size: 100, Sealed: i+2 < len(bounds),
 			MaxTimestamp: 1000, FirstAppendedAt: 900, LastAppendedAt: 1100,
 		})
 	}

@@ -27,7 +27,7 @@ func untilRoll(segments []storage.SegmentInfo, after time.Duration, now int64) (
 	return max(0, time.UnixMilli(active.FirstAppendedAt).Add(after).Sub(time.UnixMilli(now))), true
 }
 
-// rolls tells whether segments are sealed for their age at all: not where they are held back on purpose.
+// rolls reports whether segments are sealed for their age at all: not where they are held back on purpose.
 func (s Settings) rolls() bool { return !s.Paused && !s.Hold.holds() }
 
 // roll seals the active segment if it is time, and tells how long to sleep at most before the next look. Appends to an

@@ -341,7 +341,7 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	return unknown, nil
 }
 
-// waits tells whether a piece of garbage is about an object.
+// waits reports whether a piece of garbage is about an object.
 func (p *partition) waits(piece command.Garbage, key segment.Key) bool {
 	if piece.Partition != p.tp {
 		return false

@@ -37,7 +37,7 @@ func (a *Authorizer) Decide(who audit.Who, op access.Operation, resource access.
 	return a.policy.Decide(a.image(), who, op, resource)
 }
 
-// Authorize tells whether a client may do what it has asked for through an API, and audits a refusal.
+// Authorize reports whether a client may do what it has asked for through an API, and audits a refusal.
 func (a *Authorizer) Authorize(who audit.Who, op access.Operation, resource access.Resource, api string) bool {
 	decision := a.Decide(who, op, resource)
 	if !decision.Allowed {
@@ -51,8 +51,9 @@ func (a *Authorizer) AllowsSome(who audit.Who, op access.Operation, kind access.
 	return a == nil || a.policy.AllowsSome(a.image(), who, op, kind)
 }
 
-// AdmitsNode tells whether a client may use the controller listener, by which it can change all metadata. That listener
-// is open before the node has its metadata, when no resource seems to have ACLs. So their absence admits nobody.
+// AdmitsNode reports whether a client may use the controller listener, by which it can change all metadata. That
+// listener is open before the node has its metadata, when no resource seems to have ACLs. So their absence admits
+// nobody.
 func (a *Authorizer) AdmitsNode(who audit.Who) bool {
 	decision := a.Decide(who, access.ClusterAction, Cluster())
 	if decision.Allowed && decision.Reason != NoACL {

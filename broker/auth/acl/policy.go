@@ -33,7 +33,7 @@ func ParseSuperUsers(text string) []string {
 	return users
 }
 
-// Decide tells whether a client may do something. Any DENY that matches wins, whatever its pattern.
+// Decide reports whether a client may do something. Any DENY that matches wins, whatever its pattern.
 func (p *Policy) Decide(img *image.Image, who audit.Who, op access.Operation, resource access.Resource) Decision {
 	switch {
 	case !p.Enabled:
@@ -76,7 +76,7 @@ func (p *Policy) Explain(rules []access.ACL, who audit.Who, op access.Operation,
 // unnamed ends a name that no rule spells out, which so stands for all names behind a prefix.
 const unnamed = "\x00"
 
-// AllowsSome tells whether a client may do something with at least one resource of a type, be it there or not
+// AllowsSome reports whether a client may do something with at least one resource of a type, be it there or not
 // (KIP-679).
 func (p *Policy) AllowsSome(img *image.Image, who audit.Who, op access.Operation, kind access.ResourceType) bool {
 	if decision := p.Decide(img, who, op, access.Resource{Type: kind, Name: unnamed}); decision.Allowed ||

@@ -15,20 +15,20 @@ import (
 const maxTokenBytes = 128 << 10
 
 // bearerStep is the exchange of OAUTHBEARER (RFC 7628). Extensions (KIP-342) are ignored.
-func (l *Listener) bearerStep(ctx context.Context, message []byte) ([]byte, *identity, *refusal) {
+func (l *Listener) bearerStep(ctx context.Context, message []byte) ([]byte, *identity, *rejection) {
 	actsFor, pairs, ok := cutHeader(string(message))
 	_, value, _ := strings.Cut(pairs, "\x01auth=")
 	value, _, _ = strings.Cut(value, "\x01")
 	scheme, token, _ := strings.Cut(value, " ")
 	if !ok || !strings.HasSuffix(pairs, "\x01\x01") || !strings.EqualFold(scheme, "Bearer") {
-		return nil, nil, refuse(malformed, "the message has no bearer token")
+		return nil, nil, reject(malformed, "the message has no bearer token")
 	}
 	who, err := l.verify(ctx, strings.TrimSpace(token))
 	switch {
 	case err != nil:
-		return []byte(`{"status":"invalid_token"}`), nil, refuse(badToken, err.Error())
+		return []byte(`{"status":"invalid_token"}`), nil, reject(badToken, err.Error())
 	case actsFor != "" && actsFor != who.user:
-		return nil, nil, refuseProxy()
+		return nil, nil, rejectProxy()
 	}
 	return nil, who, nil
 }

@@ -211,11 +211,11 @@ func FuzzLoginMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, second string) {
 		for _, mechanism := range []string{Plain, ScramSHA256, ScramSHA512, OAuthBearer} {
 			step := d.begin(mechanism)
-			_, who, refused := step(t.Context(), []byte(first))
-			if who == nil && refused == nil {
-				_, who, refused = step(t.Context(), []byte(second))
+			_, who, rejected := step(t.Context(), []byte(first))
+			if who == nil && rejected == nil {
+				_, who, rejected = step(t.Context(), []byte(second))
 			}
-			if who != nil || refused == nil {
+			if who != nil || rejected == nil {
 				t.Errorf("%s does not refuse: %v", mechanism, who)
 			}
 		}

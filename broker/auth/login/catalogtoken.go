@@ -49,7 +49,7 @@ func (l *Listener) CatalogTicket(ctx context.Context, remote, token string) (Tic
 	}
 	if !holds() {
 		return Ticket{}, l.turnAway(ctx, remote, how,
-			refuse(badToken, "the token is invalid or has expired, or its user's password has changed"))
+			reject(badToken, "the token is invalid or has expired, or its user's password has changed"))
 	}
 	return Ticket{Principal: l.letIn(remote, how, string(name)), Expires: expires, Holds: holds}, nil
 }

@@ -26,7 +26,7 @@ func TestACatalogTokenIsValidInItsClusterUntilItsPasswordChangesOrItExpires(t *t
 				}
 			}
 			issuer := node("s", byPassword(), bob...)
-			if _, err := issuer.IssueCatalogToken(t.Context(), "", name, "wrong"); err != ErrRefused {
+			if _, err := issuer.IssueCatalogToken(t.Context(), "", name, "wrong"); err != ErrRejected {
 				t.Errorf("a wrong password: %v", err)
 			}
 			token, err := issuer.IssueCatalogToken(t.Context(), "", name, password)

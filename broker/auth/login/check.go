@@ -24,7 +24,7 @@ const (
 )
 
 // CheckPassword checks a login that comes by HTTP, from HOST:PORT, against the users of the mechanisms that the
-// listener offers. Its error is ErrRefused, after the delay of failed logins, or that of ctx.
+// listener offers. Its error is ErrRejected, after the delay of failed logins, or that of ctx.
 func (l *Listener) CheckPassword(ctx context.Context, remote, name, password string) (principal string, err error) {
 	const how = "HTTP Basic"
 	right, known := l.checkPlain(name, password)
@@ -42,7 +42,7 @@ func (l *Listener) CheckPassword(ctx context.Context, remote, name, password str
 		}
 	}
 	if !right || password == "" {
-		return "", l.turnAway(ctx, remote, how, refusePassword(name, known))
+		return "", l.turnAway(ctx, remote, how, rejectPassword(name, known))
 	}
 	return l.letIn(remote, how, name), nil
 }
@@ -52,10 +52,10 @@ func (l *Listener) letIn(remote, how, user string) (principal string) {
 	return principalOf(user)
 }
 
-func (l *Listener) turnAway(ctx context.Context, remote, how string, refused *refusal) error {
-	_ = l.report(addressOf(remote), how, refused) // the cause is not for the client
+func (l *Listener) turnAway(ctx context.Context, remote, how string, rejected *rejection) error {
+	_ = l.report(addressOf(remote), how, rejected) // the cause is not for the client
 	await(ctx, after(l.config.FailureDelay))
-	return ErrRefused
+	return ErrRejected
 }
 
 func addressOf(remote string) netip.Addr {

@@ -93,10 +93,10 @@ func (d *door) connect(client Client) (net.Conn, string, error) {
 	near, far := net.Pipe()
 	result := make(chan error)
 	go func() { result <- client.LogIn(d.t.Context(), near) }()
-	accepted, principal, refused := d.Accept(d.t.Context(), far)
+	accepted, principal, rejected := d.Accept(d.t.Context(), far)
 	err := <-result
-	if (err == nil) != (refused == nil) {
-		d.t.Errorf("the client says %v, the listener %v", err, refused)
+	if (err == nil) != (rejected == nil) {
+		d.t.Errorf("the client says %v, the listener %v", err, rejected)
 	}
 	if accepted != nil {
 		d.t.Cleanup(func() { accepted.Close() })

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/internal/keystore/certtest"
 )
 
-func TestF170KeysAreReadAsIssuersPublishThem(t *testing.T) {
+func TestKeysAreReadAsIssuersPublishThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var (
 			short jose.JSONWebKey
@@ -54,7 +54,7 @@ func TestF170KeysAreReadAsIssuersPublishThem(t *testing.T) {
 	})
 }
 
-func TestF170AnUnusableSetIsReportedAndReplacesNothing(t *testing.T) {
+func TestAnUnusableSetIsReportedAndReplacesNothing(t *testing.T) {
 	var log strings.Builder
 	dir, registry := t.TempDir(), prometheus.NewRegistry()
 	const bad = `{"kid":"bad","kty":"EC","crv":"P-256","x":"AQ","y":"AQ"},{"kid":"other","use":"enc"}`

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/internal/network"
 )
 
-func TestF188AFailedFetchLogsNoCredentials(t *testing.T) {
+func TestAFailedFetchLogsNoCredentials(t *testing.T) {
 	for _, text := range []string{"https://id:hush@localhost/keys", "https://hush@localhost/keys", "https://localhost/keys?apiKey=hush"} {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder
@@ -36,7 +36,7 @@ func TestF188AFailedFetchLogsNoCredentials(t *testing.T) {
 	}
 }
 
-func TestF169AnIssuerMayHaveOnlyACommonName(t *testing.T) {
+func TestAnIssuerMayHaveOnlyACommonName(t *testing.T) {
 	public, err := new(newKey("k")).Public().MarshalJSON()
 	must(t, err)
 	for name, accepted := range map[string]bool{"localhost": true, "other": false} {

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// ErrRefused is all that a client learns of a login that has failed, whatever the cause.
-var ErrRefused = errors.New("Authentication failed: invalid user name, password or token")
+// ErrRejected is all that a client learns of a login that has failed, whatever the cause.
+var ErrRejected = errors.New("Authentication failed: invalid user name, password or token")
 
 // Listener checks the logins at one listener.
 type Listener struct {
@@ -62,7 +62,7 @@ func principalOf(user string) string { return "User:" + user }
 // exchange is the server's side of one login by one mechanism. It takes a message of the client, which it must not
 // keep. The login goes on until there is an identity or a refusal. A refusal that comes with an answer is told after
 // the client's next message.
-type exchange func(ctx context.Context, message []byte) (answer []byte, who *identity, refused *refusal)
+type exchange func(ctx context.Context, message []byte) (answer []byte, who *identity, rejected *rejection)
 
 // begin starts a login by a mechanism that is offered.
 func (l *Listener) begin(name string) exchange {
@@ -88,37 +88,37 @@ const (
 	otherUser      reason = "other_user"
 )
 
-// refusal is why a login has failed, for the operator. Nothing that the client has sent is in it, but for the name of a
-// user who exists: people type passwords into the wrong field.
-type refusal struct {
+// rejection is why a login has failed, for the operator. Nothing that the client has sent is in it, but for the name of
+// a user who exists: people type passwords into the wrong field.
+type rejection struct {
 	reason reason
 	detail string
 	user   string
 }
 
-func refuse(why reason, detail string) *refusal { return &refusal{reason: why, detail: detail} }
+func reject(why reason, detail string) *rejection { return &rejection{reason: why, detail: detail} }
 
-func refusePassword(user string, known bool) *refusal {
+func rejectPassword(user string, known bool) *rejection {
 	if !known {
-		return refuse(unknownUser, "the user does not exist for this mechanism")
+		return reject(unknownUser, "the user does not exist for this mechanism")
 	}
-	return &refusal{reason: wrongPassword, detail: "the password is wrong", user: user}
+	return &rejection{reason: wrongPassword, detail: "the password is wrong", user: user}
 }
 
-// refuseProxy refuses a client that wants to act for somebody else (CVE-2017-12610).
-func refuseProxy() *refusal {
-	return refuse(otherUser, "the authorization id differs from the user name")
+// rejectProxy refuses a client that wants to act for somebody else (CVE-2017-12610).
+func rejectProxy() *rejection {
+	return reject(otherUser, "the authorization id differs from the user name")
 }
 
 // report counts and audits a refusal, and makes an error of it for this node's log.
-func (l *Listener) report(from netip.Addr, mechanism string, refused *refusal) error {
+func (l *Listener) report(from netip.Addr, mechanism string, rejected *rejection) error {
 	who := audit.Who{Address: from}
-	if refused.user != "" {
-		who.Principal = principalOf(refused.user)
+	if rejected.user != "" {
+		who.Principal = principalOf(rejected.user)
 	}
-	l.metrics.reasons.WithLabelValues(string(refused.reason)).Inc()
-	l.audit.LoginFailed(who, l.name, mechanism, refused.detail)
-	return fmt.Errorf("authentication failed: %s", refused.detail)
+	l.metrics.reasons.WithLabelValues(string(rejected.reason)).Inc()
+	l.audit.LoginFailed(who, l.name, mechanism, rejected.detail)
+	return fmt.Errorf("authentication failed: %s", rejected.detail)
 }
 
 // after is closed when some time has passed.

@@ -78,7 +78,7 @@ func TestS04S05EveryRefusalIsTheSame(t *testing.T) {
 		for _, message := range messages {
 			s := d.knock(mechanism)
 			got := say(s, message)
-			if got.ErrorCode != loginFailed || *got.ErrorMessage != ErrRefused.Error() || len(got.SASLAuthBytes) > 0 || s.LoggedIn() {
+			if got.ErrorCode != loginFailed || *got.ErrorMessage != ErrRejected.Error() || len(got.SASLAuthBytes) > 0 || s.LoggedIn() {
 				t.Errorf("%s %.40q: %+v", mechanism, message, got)
 			}
 		}
@@ -188,11 +188,11 @@ func TestPasswordsOverHTTP(t *testing.T) {
 		must(t, err)
 		expect("bob", "old", nil, 0) // without hashing
 		release()
-		expect("carol", "old", ErrRefused, failureDelay)
-		expect("", "", ErrRefused, failureDelay)
+		expect("carol", "old", ErrRejected, failureDelay)
+		expect("", "", ErrRejected, failureDelay)
 		d.has(credentialsOf(t, "bob", "new", access.ScramSHA512)...)
-		expect("bob", "old", ErrRefused, failureDelay)
-		if _, err := d.TokenTicket(t.Context(), "", "token"); err != ErrRefused {
+		expect("bob", "old", ErrRejected, failureDelay)
+		if _, err := d.TokenTicket(t.Context(), "", "token"); err != ErrRejected {
 			t.Errorf("a token without OAUTHBEARER: %v", err)
 		}
 	})

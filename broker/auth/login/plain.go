@@ -8,17 +8,17 @@ import (
 )
 
 // plainStep is the exchange of PLAIN (RFC 4616), which has one message.
-func (l *Listener) plainStep(_ context.Context, message []byte) ([]byte, *identity, *refusal) {
+func (l *Listener) plainStep(_ context.Context, message []byte) ([]byte, *identity, *rejection) {
 	parts := strings.SplitN(string(message), "\x00", 4)
 	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {
-		return nil, nil, refuse(malformed, "the message must consist of an authorization id, a user name and a password")
+		return nil, nil, reject(malformed, "the message must consist of an authorization id, a user name and a password")
 	}
 	actsFor, user, password := parts[0], parts[1], parts[2]
 	if actsFor != "" && actsFor != user {
-		return nil, nil, refuseProxy()
+		return nil, nil, rejectProxy()
 	}
 	if right, known := l.checkPlain(user, password); !right {
-		return nil, nil, refusePassword(user, known)
+		return nil, nil, rejectPassword(user, known)
 	}
 	return nil, &identity{user: strings.Clone(user)}, nil
 }

@@ -30,34 +30,34 @@ type scramExchange struct {
 	transcript string // the first two messages; empty before them
 }
 
-func (e *scramExchange) step(_ context.Context, message []byte) ([]byte, *identity, *refusal) {
+func (e *scramExchange) step(_ context.Context, message []byte) ([]byte, *identity, *rejection) {
 	switch {
 	case len(message) > maxScramMessage:
-		return nil, nil, refuse(malformed, "the message is too long")
+		return nil, nil, reject(malformed, "the message is too long")
 	case strings.Contains(string(message), ",m="):
-		return nil, nil, refuse(malformed, "the client requires an unsupported SCRAM extension")
+		return nil, nil, reject(malformed, "the client requires an unsupported SCRAM extension")
 	case e.transcript == "":
-		challenge, refused := e.first(string(message))
-		return challenge, nil, refused
+		challenge, rejected := e.first(string(message))
+		return challenge, nil, rejected
 	}
 	return e.last(string(message))
 }
 
 // first answers name and nonce with salt and iterations, also where there is no such user. Extensions are ignored.
-func (e *scramExchange) first(message string) ([]byte, *refusal) {
+func (e *scramExchange) first(message string) ([]byte, *rejection) {
 	actsFor, bare, ok := cutHeader(message)
 	fields := strings.SplitN(bare, ",", 3)
 	if !ok || len(fields) < 2 {
-		return nil, refuse(malformed, "invalid SCRAM client-first message")
+		return nil, reject(malformed, "invalid SCRAM client-first message")
 	}
 	user, named := parseName(fields[0], "n=")
 	nonce, found := strings.CutPrefix(fields[1], "r=")
 	switch {
 	case !named || !found || nonce == "":
-		return nil, refuse(malformed, "the client-first message lacks a nonce, or a user name with , and = escaped as =2C "+
+		return nil, reject(malformed, "the client-first message lacks a nonce, or a user name with , and = escaped as =2C "+
 			"and =3D")
 	case actsFor != "" && actsFor != user:
-		return nil, refuseProxy()
+		return nil, rejectProxy()
 	}
 	e.credential, _ = e.listener.credential(access.CredentialID{User: user, Mechanism: e.mechanism})
 	e.binding = "c=" + base64.StdEncoding.EncodeToString([]byte(strings.TrimSuffix(message, bare)))
@@ -69,25 +69,25 @@ func (e *scramExchange) first(message string) ([]byte, *refusal) {
 }
 
 // last checks the client's proof and answers with ours.
-func (e *scramExchange) last(message string) ([]byte, *identity, *refusal) {
+func (e *scramExchange) last(message string) ([]byte, *identity, *rejection) {
 	proved, encoded, _ := strings.Cut(message, ",p=")
 	proof, err := base64.StdEncoding.DecodeString(encoded)
 	fields := strings.SplitN(proved, ",", 3)
 	if err != nil || len(proof) != hashOf(e.mechanism)().Size() || len(fields) < 2 ||
 		fields[0] != e.binding && fields[0] != usualBinding {
-		return nil, nil, refuse(malformed, "invalid SCRAM client-final message")
+		return nil, nil, reject(malformed, "invalid SCRAM client-final message")
 	}
 	// librdkafka before 2.6.1 puts its own nonce in front once more. The proof covers ours all the same.
 	nonce, found := strings.CutPrefix(fields[1], "r=")
 	if !found || !strings.HasSuffix(nonce, e.nonce) {
-		return nil, nil, refuse(malformed, "the nonce does not match")
+		return nil, nil, reject(malformed, "the nonce does not match")
 	}
 	id := e.credential.ID()
 	credential, known := e.listener.credential(id) // anew: the password may have been changed since
 	transcript := e.transcript + "," + proved
 	subtle.XORBytes(proof, proof, sign(e.mechanism, credential.StoredKey, transcript))
 	if !hmac.Equal(digest(e.mechanism, proof), credential.StoredKey) || !known {
-		return nil, nil, refusePassword(id.User, known)
+		return nil, nil, rejectPassword(id.User, known)
 	}
 	if nonce != e.nonce {
 		e.listener.metrics.repeatedNonces.Inc()

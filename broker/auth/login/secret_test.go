@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestF189SaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
+func TestSaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
 	listeners, bare := map[string]Config{"L": byPassword()}, *image.Empty()
 	bare.ClusterID[0] = 1
 	withSecret := func() *image.Image {
@@ -45,7 +45,7 @@ func TestF189SaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
 	}
 }
 
-func TestF189ADowngradedBrokerAndTheOthersAgreeOnSalts(t *testing.T) {
+func TestADowngradedBrokerAndTheOthersAgreeOnSalts(t *testing.T) {
 	mixed := *image.Empty()
 	mixed.ClusterID[0], mixed.Voters = 1, []image.Voter{{ID: 1}}
 	mixed.Brokers = []*image.Broker{

@@ -43,7 +43,7 @@ type Session struct {
 	bare      bool      // its messages come without headers: the handshake was of version 0
 	ofNode    bool      // the client says that it is a node
 	failure   error     // why the login has failed
-	refused   bool      // the client is sent an answer that says so
+	rejected  bool      // the client is sent an answer that says so
 	who       *identity // nil before the first login
 	renewed   time.Time
 }
@@ -67,17 +67,17 @@ func (s *Session) revoke() {
 	s.cut()
 }
 
-// LoggedIn tells whether the connection has ever logged in.
+// LoggedIn reports whether the connection has ever logged in.
 func (s *Session) LoggedIn() bool { return s.who != nil }
 
-// Refused tells whether the last answer was SASL_AUTHENTICATION_FAILED.
-func (s *Session) Refused() bool { return s.refused }
+// Rejected reports whether the last answer was SASL_AUTHENTICATION_FAILED.
+func (s *Session) Rejected() bool { return s.rejected }
 
-// Bare tells whether the next frame is a message of the mechanism without a header, which Admit and Handle take as a
+// Bare reports whether the next frame is a message of the mechanism without a header, which Admit and Handle take as a
 // SaslAuthenticate and its body.
 func (s *Session) Bare() bool { return s.bare }
 
-// Handles tells whether requests of an API are for Session.Handle.
+// Handles reports whether requests of an API are for Session.Handle.
 func Handles(key int16) bool { return key == wire.KeySASLHandshake || key == wire.KeySASLAuthenticate }
 
 // Admit judges a request by its API and size before it is read. After an error the connection must be closed.
@@ -91,16 +91,16 @@ func (s *Session) Admit(key int16, size int32, now time.Time) error {
 			return errExpired
 		}
 	case !s.expects(key):
-		return s.fail(refuse(noLogin, "the client sent a request before authenticating: its security.protocol must use SASL"))
+		return s.fail(reject(noLogin, "the client sent a request before authenticating: its security.protocol must use SASL"))
 	case size < 0 || size > s.listener.config.MaxFrameBytes:
-		return s.fail(refuse(malformed, "a request exceeds sasl.server.max.receive.size"))
+		return s.fail(reject(malformed, "a request exceeds sasl.server.max.receive.size"))
 	case key == wire.KeyApiVersions:
 		s.greetings++
 	}
 	return nil
 }
 
-// expects tells whether a request has its place in a login.
+// expects reports whether a request has its place in a login.
 func (s *Session) expects(key int16) bool {
 	if s.exchange != nil {
 		return key == wire.KeySASLAuthenticate
@@ -139,7 +139,7 @@ func (s *Session) handshake(request *kmsg.SASLHandshakeRequest) (kmsg.Response, 
 	}
 	if !slices.Contains(response.SupportedMechanisms, request.Mechanism) {
 		response.ErrorCode = int16(kafka.UnsupportedSASLMechanism)
-		return response, s.delayed(s.fail(refuse(wrongMechanism,
+		return response, s.delayed(s.fail(reject(wrongMechanism,
 			"the client's sasl.mechanism is not in sasl.enabled.mechanisms, or differs from the one it first used")))
 	}
 	s.mechanism, s.exchange, s.bare = request.Mechanism, s.listener.begin(request.Mechanism), request.Version == 0
@@ -163,8 +163,8 @@ func (s *Session) authenticate(request *kmsg.SASLAuthenticateRequest) (kmsg.Resp
 	response.SASLAuthBytes, reply = s.step(request.SASLAuthBytes)
 	switch ends := s.conn.SessionEnds(); {
 	case reply.Close != nil:
-		s.refused = true
-		response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(ErrRefused.Error())
+		s.rejected = true
+		response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(ErrRejected.Error())
 	case s.exchange == nil && !ends.IsZero():
 		response.SessionLifetimeMillis = max(time.Until(ends).Milliseconds(), 1) // 0 would be for ever
 	}
@@ -188,14 +188,14 @@ func (s *Session) step(message []byte) (answer []byte, reply wire.Reply) {
 		return nil, wire.Reply{Close: s.failure}
 	}
 	s.conn.BeforeWait() // for the keys of an issuer, perhaps
-	answer, who, refused := s.exchange(s.conn.Context, message)
+	answer, who, rejected := s.exchange(s.conn.Context, message)
 	if who != nil {
-		if refused = s.accept(who); refused != nil {
+		if rejected = s.accept(who); rejected != nil {
 			answer = nil
 		}
 	}
-	if refused != nil {
-		if reply = s.delayed(s.fail(refused)); answer != nil {
+	if rejected != nil {
+		if reply = s.delayed(s.fail(rejected)); answer != nil {
 			reply.Close = nil // the client acknowledges it first
 		}
 	}
@@ -203,13 +203,13 @@ func (s *Session) step(message []byte) (answer []byte, reply wire.Reply) {
 }
 
 // accept makes the connection that of somebody who has proved who they are.
-func (s *Session) accept(who *identity) *refusal {
+func (s *Session) accept(who *identity) *rejection {
 	l := s.listener
 	if s.who != nil && s.who.user != who.user {
-		return &refusal{reason: otherUser, detail: "the connection is authenticated as another user", user: who.user}
+		return &rejection{reason: otherUser, detail: "the connection is authenticated as another user", user: who.user}
 	}
 	if who.stored.User != "" && !l.users.enter(who.stored, s) {
-		return refusePassword(who.user, false)
+		return rejectPassword(who.user, false)
 	}
 	s.outcomes().successful.Inc()
 	s.who, s.exchange, s.bare = who, nil, false
@@ -234,10 +234,10 @@ func (s *Session) ends() time.Time {
 }
 
 // fail reports the failure of a login, once.
-func (s *Session) fail(refused *refusal) error {
+func (s *Session) fail(rejected *rejection) error {
 	if s.failure == nil {
 		s.outcomes().failed.Inc()
-		s.failure = s.listener.report(audit.AddressOf(s.conn.Remote), s.mechanism, refused)
+		s.failure = s.listener.report(audit.AddressOf(s.conn.Remote), s.mechanism, rejected)
 	}
 	return s.failure
 }

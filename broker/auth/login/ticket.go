@@ -13,7 +13,7 @@ import (
 type Ticket struct {
 	Principal string
 	Expires   time.Time // of a token; else zero
-	// Holds tells whether the user is still there, with the same password, or the token is still good.
+	// Holds reports whether the user is still there, with the same password, or the token is still good.
 	Holds func() bool
 }
 
@@ -49,11 +49,11 @@ func (l *Listener) TokenTicket(ctx context.Context, remote, token string) (Ticke
 	const how = "HTTP Bearer"
 	if l.keys == nil {
 		return Ticket{}, l.turnAway(ctx, remote, how,
-			refuse(wrongMechanism, "OAUTHBEARER is not in sasl.enabled.mechanisms"))
+			reject(wrongMechanism, "OAUTHBEARER is not in sasl.enabled.mechanisms"))
 	}
 	who, err := l.verify(ctx, token)
 	if err != nil {
-		return Ticket{}, l.turnAway(ctx, remote, how, refuse(badToken, err.Error()))
+		return Ticket{}, l.turnAway(ctx, remote, how, reject(badToken, err.Error()))
 	}
 	return Ticket{
 		Principal: l.letIn(remote, how, who.user), Expires: who.expires,

@@ -14,7 +14,7 @@ func TestATicketEndsWithItsPassword(t *testing.T) {
 		must(t, err)
 		alice, err := d.PasswordTicket(t.Context(), "", "alice", "plain-secret")
 		must(t, err)
-		if _, err := d.PasswordTicket(t.Context(), "", "bob", "second"); err != ErrRefused {
+		if _, err := d.PasswordTicket(t.Context(), "", "bob", "second"); err != ErrRejected {
 			t.Errorf("a wrong password: %v", err)
 		}
 		if d.has(append(first, credentialsOf(t, "carol", "hers")...)...); !bob.Holds() {

@@ -48,7 +48,7 @@ type Member struct {
 	Current Assignment
 }
 
-// Equal tells whether two assignments hold the same partitions.
+// Equal reports whether two assignments hold the same partitions.
 func (a Assignment) Equal(b Assignment) bool {
 	if len(a) != len(b) {
 		return false

@@ -80,7 +80,7 @@ func (b *balance) give(topic kafka.TopicID, partition, to int) {
 	b.loads[to]++
 }
 
-// alike tells whether all members subscribe to all topics.
+// alike reports whether all members subscribe to all topics.
 func (b *balance) alike() bool {
 	for _, subscribed := range b.subscribers {
 		if len(subscribed) != len(b.members) {

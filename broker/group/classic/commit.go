@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// CheckCommit tells whether offsets may be committed: by a member of the generation or, without one, into a group that
-// is empty. Transactions of old clients say nothing of a member and are always accepted. A commit keeps the session
-// alive.
+// CheckCommit reports whether offsets may be committed: by a member of the generation or, without one, into a group
+// that is empty. Transactions of old clients say nothing of a member and are always accepted. A commit keeps the
+// session alive.
 func (g *Group) CheckCommit(now time.Time, by machine.Committer) (machine.PartitionCheck, error) {
 	if by.Generation < 0 && g.state == Empty {
 		return nil, nil

@@ -160,7 +160,7 @@ func (g *Group) count(m *member, by int) {
 	}
 }
 
-// allJoined tells whether a rebalance waits for nobody any more, those included whose ids were handed out.
+// allJoined reports whether a rebalance waits for nobody any more, those included whose ids were handed out.
 func (g *Group) allJoined() bool {
 	return len(g.pending) == 0 && g.joining() == len(g.members)
 }

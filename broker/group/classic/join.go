@@ -63,8 +63,8 @@ func (g *Group) joinGroup(now time.Time, j Join, step *machine.Step) *kmsg.JoinG
 	return g.joinAgain(now, j, m, step)
 }
 
-// hasRoomFor tells whether the group may take a member without growing beyond its limit. During a rebalance only those
-// that have joined count, so that a group that is too large loses those that come last.
+// hasRoomFor reports whether the group may take a member without growing beyond its limit. During a rebalance only
+// those that have joined count, so that a group that is too large loses those that come last.
 func (g *Group) hasRoomFor(memberID string) bool {
 	m, known := g.byID[memberID]
 	switch g.state {
@@ -85,7 +85,7 @@ func (g *Group) turnAway(now time.Time, memberID string, step *machine.Step) {
 	g.maybeCompleteJoin(now, step)
 }
 
-// supports tells whether a member speaks a protocol that all members of the group speak.
+// supports reports whether a member speaks a protocol that all members of the group speak.
 func (g *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0

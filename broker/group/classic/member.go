@@ -56,7 +56,7 @@ func (m *member) metadata(name *string) []byte {
 	return nil
 }
 
-// says tells whether the member has joined with just these protocols.
+// says reports whether the member has joined with just these protocols.
 func (m *member) says(protocols []protocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b protocol) bool {
 		return a.name == b.name && bytes.Equal(a.metadata, b.metadata)

@@ -48,7 +48,7 @@ func (g *Group) syncGroup(waiter machine.Waiter, request *kmsg.SyncGroupRequest,
 	return nil
 }
 
-// contradicts tells whether a member believes in another protocol than the group's.
+// contradicts reports whether a member believes in another protocol than the group's.
 func contradicts(said, is *string) bool {
 	return said != nil && is != nil && *said != *is
 }

@@ -28,13 +28,13 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	}
 	timeout, bounds := milliseconds(request.SessionTimeoutMillis), c.settings.Classic
 	if timeout < bounds.MinSessionTimeout || timeout > bounds.MaxSessionTimeout {
-		return c.Refused(fmt.Errorf("invalid session timeout %v: %w", timeout, kafka.InvalidSessionTimeout))
+		return c.Rejected(fmt.Errorf("invalid session timeout %v: %w", timeout, kafka.InvalidSessionTimeout))
 	}
 	if err := c.hasRoomFor(id); err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	if !c.supports(request) {
-		return c.Refused(fmt.Errorf("member %q has no assignor in common with all classic members: %w", id,
+		return c.Rejected(fmt.Errorf("member %q has no assignor in common with all classic members: %w", id,
 			kafka.InconsistentGroupProtocol))
 	}
 	if request.MemberID == "" && request.InstanceID == nil && request.Version >= memberIDRequiredVersion {
@@ -45,19 +45,19 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	}
 	subscription, err := subscriptionOf(request)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	if step, ok := g.downgradeByReplacement(now, j); ok {
 		return step, nil
 	}
 	before, err := c.identifyClassic(id, request)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	after := before.with(func(next *member) { next.subscribeClassic(j, subscription) })
 	epoch := g.epoch
 	if err := c.update(before, after, j.Client.Sight); err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	if g.epoch != epoch {
 		why := j.Why("a member joined or changed its subscription", id)
@@ -72,7 +72,7 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	return c.Step(), nil
 }
 
-// supports tells whether a joining member speaks of assignors as the other classic members do. It is not asked to use
+// supports reports whether a joining member speaks of assignors as the other classic members do. It is not asked to use
 // one, but may have to when the group becomes a classic one.
 func (g *Group) supports(request *kmsg.JoinGroupRequest) bool {
 	if request.ProtocolType != consumerProtocolType || len(request.Protocols) == 0 {
@@ -160,11 +160,11 @@ func (g *Group) Sync(now time.Time, waiter machine.Waiter, request *kmsg.SyncGro
 	c := g.begin(now)
 	m, err := g.classicMember(request.MemberID, request.InstanceID, request.Generation)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	protocol := m.subscription.Classic.Protocols[0].Name
 	if differs(request.ProtocolType, consumerProtocolType) || differs(request.Protocol, protocol) {
-		return c.Refused(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
+		return c.Rejected(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
 	}
 	// One that is to give up partitions has joined again already; it hears of the next epoch when it has.
 	if g.epoch > m.epoch && m.state != unrevoked {
@@ -206,7 +206,7 @@ func (g *Group) HeartbeatClassic(now time.Time, waiter machine.Waiter, request *
 	c := g.begin(now)
 	m, err := g.classicMember(request.MemberID, request.InstanceID, request.Generation)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	response := kmsg.NewPtrHeartbeatResponse()
 	response.Version = request.Version
@@ -219,7 +219,7 @@ func (g *Group) HeartbeatClassic(now time.Time, waiter machine.Waiter, request *
 	return c.Step(), nil
 }
 
-// waits tells whether somebody else still has what a member is to have.
+// waits reports whether somebody else still has what a member is to have.
 func (g *Group) waits(m *member) bool {
 	for topic, numbers := range g.target[m.id] {
 		for _, partition := range numbers {

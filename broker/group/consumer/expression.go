@@ -22,7 +22,7 @@ type expression struct {
 	topics  []string       // ascending
 }
 
-// matches tells whether a topic was among those that the expression matched.
+// matches reports whether a topic was among those that the expression matched.
 func (e *expression) matches(topic string) bool {
 	_, found := slices.BinarySearch(e.topics, topic)
 	return found
@@ -54,7 +54,7 @@ func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error
 	return nil
 }
 
-// refresh resolves all expressions again if topics may have come or gone, and tells whether any matches others now.
+// refresh resolves all expressions again if topics may have come or gone, and reports whether any matches others now.
 func (c *change) refresh(topics Topics, sight machine.Sight) bool {
 	if len(c.expressions) == 0 || topics == c.resolved || c.Now.Before(c.resolvedAt.Add(resolveInterval)) {
 		return false

@@ -146,7 +146,7 @@ func (g *Group) Expiry() machine.Expiry {
 	return machine.Expiry{Keep: g.subscribed()}
 }
 
-// CheckCommit tells whether offsets may be committed: by a member in its epoch, or from outside into a group without
+// CheckCommit reports whether offsets may be committed: by a member in its epoch, or from outside into a group without
 // members. Transactions of clients that say nothing of a member are always accepted. A member that does not know yet
 // that its epoch has grown may commit what has been its own since the epoch it knows (KIP-1251).
 func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
@@ -218,7 +218,7 @@ func (g *Group) sinceEpoch(m *member, epoch int32) machine.PartitionCheck {
 	}
 }
 
-// CheckFetch tells whether offsets may be read: by a member in its epoch, and by everybody who is none.
+// CheckFetch reports whether offsets may be read: by a member in its epoch, and by everybody who is none.
 func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
 	if memberID == nil && memberEpoch < 0 {
 		return nil

@@ -65,20 +65,20 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (machine.Step, error) {
 	c := g.begin(now)
 	if h.Request.MemberEpoch == membership.LeaveEpoch || h.Request.MemberEpoch == membership.StaticLeaveEpoch {
 		if err := c.leave(h); err != nil {
-			return c.Refused(err)
+			return c.Rejected(err)
 		}
 		return c.Step(), nil
 	}
 	if err := c.hasRoomFor(h.Request.MemberID); err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	before, err := c.identify(h)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	after := before.with(func(next *member) { next.subscribe(h) })
 	if err := c.update(before, after, h.Client.Sight); err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	after = c.reconcile(after, ownedOf(h.Request.Topics), subscriptionDiffers(before, after))
 	c.Then(func() { c.expectWithin(after.id, c.intervals().Session) })

@@ -45,7 +45,7 @@ func (m *member) with(change func(next *member)) *member {
 	return &next
 }
 
-// classic tells whether the member speaks the classic protocol.
+// classic reports whether the member speaks the classic protocol.
 func (m *member) classic() bool { return m.subscription.Classic != nil }
 
 // regex is the regular expression that the member subscribes to; empty if it does not.
@@ -66,12 +66,12 @@ func (m *member) instanceID() string {
 
 func (m *member) reconciledTo(epoch int32) bool { return m.state == stable && m.epoch == epoch }
 
-// subscribesAs tells whether records would say the same of two members' subscriptions.
+// subscribesAs reports whether records would say the same of two members' subscriptions.
 func (m *member) subscribesAs(other *member) bool {
 	return bytes.Equal(m.subscription.Append(nil), other.subscription.Append(nil))
 }
 
-// isAt tells whether records would say the same of what two members have.
+// isAt reports whether records would say the same of what two members have.
 func (m *member) isAt(other *member) bool {
 	return m.epoch == other.epoch && m.previousEpoch == other.previousEpoch && m.state == other.state &&
 		m.assigned.equal(other.assigned) && m.revoking.equal(other.revoking)
@@ -100,7 +100,7 @@ func (p partitions) add(topic kafka.TopicID, partition, epoch int32) {
 	p[topic][partition] = epoch
 }
 
-// has tells whether a partition is among them.
+// has reports whether a partition is among them.
 func (p partitions) has(topic kafka.TopicID, partition int32) bool {
 	_, ok := p[topic][partition]
 	return ok

@@ -120,7 +120,7 @@ func fromClassic(topics Topics, consumer classic.Consumer, generation int32) (*m
 	}, nil
 }
 
-// mayDowngrade tells whether a group of members may become a classic one.
+// mayDowngrade reports whether a group of members may become a classic one.
 func (g *Group) mayDowngrade(members int) bool {
 	policy := g.settings.Migration
 	return (policy == Downgrades || policy == Bidirectional) && members > 0 && members <= g.settings.Classic.MaxSize

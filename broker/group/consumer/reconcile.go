@@ -23,7 +23,7 @@ func ownedOf(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) owned {
 	return o
 }
 
-// within tells whether all of it is among some partitions.
+// within reports whether all of it is among some partitions.
 func (o owned) within(p partitions) bool {
 	for tp := range o {
 		if !p.has(tp.ID, tp.Partition) {
@@ -33,7 +33,7 @@ func (o owned) within(p partitions) bool {
 	return true
 }
 
-// anyOf tells whether the member may still have one of some partitions. Who does not say has them.
+// anyOf reports whether the member may still have one of some partitions. Who does not say has them.
 func (o owned) anyOf(p partitions) bool {
 	if o == nil {
 		return len(p) > 0
@@ -143,7 +143,7 @@ func (c *change) approach(m *member, has owned, subscribed map[kafka.TopicID]boo
 	})
 }
 
-// isFree tells whether nobody else has a partition. What the member itself was to give up it may keep.
+// isFree reports whether nobody else has a partition. What the member itself was to give up it may keep.
 func (g *Group) isFree(m *member, topic kafka.TopicID, partition int32) bool {
 	owner, taken := g.owners[kafka.TopicIDPartition{ID: topic, Partition: partition}]
 	return !taken || owner == m.id

@@ -27,12 +27,12 @@ type Group interface {
 	NextDeadline() (time.Time, bool)
 	// Tick lets everything happen that is due at now.
 	Tick(now time.Time) Step
-	// CheckCommit tells whether offsets may be committed, and keeps the member's session alive where its protocol says
+	// CheckCommit reports whether offsets may be committed, and keeps the member's session alive where its protocol says
 	// so. The error is a kafka.Errno for the whole request. Members of KIP-848 may commit with an older epoch what was
 	// theirs in it: the check that is returned tells for each partition; nil is yes to all. Its error is one for the
 	// whole request too.
 	CheckCommit(now time.Time, by Committer) (PartitionCheck, error)
-	// CheckFetch tells whether a member may read offsets: of the classic protocol everybody may. A nil member id is that
+	// CheckFetch reports whether a member may read offsets: of the classic protocol everybody may. A nil member id is that
 	// of a client outside of the group.
 	CheckFetch(memberID *string, memberEpoch int32) error
 	// Summary describes the group as it is now.
@@ -44,7 +44,7 @@ type Group interface {
 	Tombstones() []coordinator.Record
 }
 
-// PartitionCheck tells whether one partition's offset may be committed. The topic id is zero below OffsetCommit v10.
+// PartitionCheck reports whether one partition's offset may be committed. The topic id is zero below OffsetCommit v10.
 type PartitionCheck func(topic string, id kafka.TopicID, partition int32) error
 
 // Committer is who commits offsets.
@@ -66,7 +66,7 @@ type Summary struct {
 	Members      int
 	// Empty says that the group has no members: its offsets may be changed from outside, and it may be deleted.
 	Empty bool
-	// Subscribed tells whether a member reads a topic; nil when that is not known of any topic or the group has no
+	// Subscribed reports whether a member reads a topic; nil when that is not known of any topic or the group has no
 	// members.
 	Subscribed func(topic string) bool
 }

@@ -43,8 +43,8 @@ func (c *Change) Step() machine.Step {
 	}
 }
 
-// Refused rolls the change back and returns the error.
-func (c *Change) Refused(err error) (machine.Step, error) {
+// Rejected rolls the change back and returns the error.
+func (c *Change) Rejected(err error) (machine.Step, error) {
 	c.RollBack()
 	return machine.Step{}, err
 }

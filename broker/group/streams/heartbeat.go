@@ -20,7 +20,7 @@ func (g *Group) Heartbeat(now time.Time, waiter machine.Waiter, h Heartbeat) (ma
 	}
 	response, err := handle(h)
 	if err != nil {
-		return c.Refused(err)
+		return c.Rejected(err)
 	}
 	c.Reply(waiter, response)
 	return c.Step(), nil

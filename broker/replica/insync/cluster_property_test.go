@@ -12,9 +12,9 @@ import (
 )
 
 // TestNothingCommittedIsLost plays three brokers and a controller with everything that may come late, twice or never:
-// metadata, wishes, their answers, and the fetches of processes that are gone. Leaders die, and followers lose what was
-// not on their disks. Whoever may lead, as it is in sync or eligible (KIP-966), must have what any leader has ever
-// committed. Logs are cut by leader epochs (KIP-101, KIP-279, KIP-320).
+// metadata, ISR changes, their answers, and the fetches of processes that are gone. Leaders die, and followers lose
+// what was not on their disks. Whoever may lead, as it is in sync or eligible (KIP-966), must have what any leader has
+// ever committed. Logs are cut by leader epochs (KIP-101, KIP-279, KIP-320).
 func TestNothingCommittedIsLost(t *testing.T) {
 	const rounds = 30 // a rule that is missing shows in one history of several hundred
 	for range rounds {
@@ -62,13 +62,13 @@ type modelBroker struct {
 	highWatermark int
 	known         int     // the metadata that it has, an index of the history
 	ledger        *Ledger // while it believes that it leads
-	wish          *modelWish
+	isrChange     *modelISRChange
 }
 
-type modelWish struct {
+type modelISRChange struct {
 	from        int
 	leaderEpoch int
-	wish        Wish
+	isrChange   ISRChange
 }
 
 type modelFetch struct {
@@ -77,13 +77,13 @@ type modelFetch struct {
 }
 
 type model struct {
-	now       time.Time
-	brokers   []*modelBroker
-	history   []metadata
-	wishes    []*modelWish // that the controller may get
-	late      []modelFetch
-	committed []entry
-	ids       int
+	now        time.Time
+	brokers    []*modelBroker
+	history    []metadata
+	isrChanges []*modelISRChange // that the controller may get
+	late       []modelFetch
+	committed  []entry
+	ids        int
 }
 
 func (c *model) latest() metadata { return c.history[len(c.history)-1] }
@@ -103,7 +103,7 @@ func (c *model) learn(id, to int) {
 	before := c.history[b.known]
 	b.known = to
 	if m.leader != id {
-		b.ledger, b.wish = nil, nil
+		b.ledger, b.isrChange = nil, nil
 		return
 	}
 	standing := Standing{Epoch: m.partitionEpoch, Minimum: m.minimum}
@@ -119,7 +119,7 @@ func (c *model) learn(id, to int) {
 		b.ledger.Learn(standing, c.now)
 		return
 	}
-	b.wish = nil
+	b.isrChange = nil
 	b.ledger = New(Leadership{
 		Leader: kafka.BrokerID(id), Begin: int64(len(b.log)), HighWatermark: int64(b.highWatermark), LagMax: 30 * time.Second,
 	}, standing, c.now)
@@ -166,7 +166,7 @@ func (b *modelBroker) endOf(epoch int) (found, end int) {
 	return b.log[end-1].epoch, end
 }
 
-// serve has a leader answer a fetch. It tells whether the logs agree, and if not where the leader's parts from the
+// serve has a leader answer a fetch. It reports whether the logs agree, and if not where the leader's parts from the
 // other.
 func (c *model) serve(leader int, f modelFetch) (epoch, end int, agree bool) {
 	b := c.brokers[leader]
@@ -224,50 +224,50 @@ func (c *model) ask(t *rapid.T) {
 	if b.ledger == nil {
 		return
 	}
-	if wish, wants := b.ledger.Ask(c.now); wants {
-		b.wish = &modelWish{from: id, leaderEpoch: c.history[b.known].epoch, wish: wish}
-		c.wishes = append(c.wishes, b.wish)
+	if isrChange, wants := b.ledger.Ask(c.now); wants {
+		b.isrChange = &modelISRChange{from: id, leaderEpoch: c.history[b.known].epoch, isrChange: isrChange}
+		c.isrChanges = append(c.isrChanges, b.isrChange)
 	}
 }
 
-// judge has the controller decide on a wish, which may come again. The answer may be lost.
+// judge has the controller decide on an ISR change, which may come again. The answer may be lost.
 func (c *model) judge(t *rapid.T) {
-	if len(c.wishes) == 0 {
+	if len(c.isrChanges) == 0 {
 		return
 	}
-	wish := c.wishes[rapid.IntRange(0, len(c.wishes)-1).Draw(t, "wish")]
+	isrChange := c.isrChanges[rapid.IntRange(0, len(c.isrChanges)-1).Draw(t, "wish")]
 	m := c.latest()
-	granted := m.leader == wish.from && m.epoch == wish.leaderEpoch && m.partitionEpoch == wish.wish.PartitionEpoch &&
-		!slices.ContainsFunc(wish.wish.ISR, func(member command.ISRMember) bool {
+	granted := m.leader == isrChange.from && m.epoch == isrChange.leaderEpoch && m.partitionEpoch == isrChange.isrChange.PartitionEpoch &&
+		!slices.ContainsFunc(isrChange.isrChange.ISR, func(member command.ISRMember) bool {
 			id := int(member.ID)
 			return !slices.Contains(m.isr, id) && (m.fenced[id] || m.registered[id] != member.Epoch)
 		})
 	if granted {
 		c.change(func(next *metadata) {
 			var isr []int
-			for _, member := range wish.wish.ISR {
+			for _, member := range isrChange.isrChange.ISR {
 				isr = append(isr, int(member.ID))
 			}
 			next.put(isr)
 		})
 	}
-	b := c.brokers[wish.from]
-	if b.wish != wish || rapid.Bool().Draw(t, "answer is lost") {
+	b := c.brokers[isrChange.from]
+	if b.isrChange != isrChange || rapid.Bool().Draw(t, "answer is lost") {
 		return
 	}
-	b.wish = nil
+	b.isrChange = nil
 	if granted { // the answer comes once the broker has the metadata
-		c.learn(wish.from, len(c.history)-1)
+		c.learn(isrChange.from, len(c.history)-1)
 		return
 	}
-	b.ledger.Failed(wish.wish.PartitionEpoch, c.now)
+	b.ledger.Failed(isrChange.isrChange.PartitionEpoch, c.now)
 }
 
 func (c *model) giveUp(t *rapid.T) {
 	b := c.brokers[c.any(t)]
-	if b.wish != nil {
-		b.ledger.Failed(b.wish.wish.PartitionEpoch, c.now)
-		b.wish = nil
+	if b.isrChange != nil {
+		b.ledger.Failed(b.isrChange.isrChange.PartitionEpoch, c.now)
+		b.isrChange = nil
 	}
 }
 
@@ -334,7 +334,7 @@ func (c *model) restart(t *rapid.T) {
 		b.log = slices.Clone(b.log[:rapid.IntRange(0, len(b.log)).Draw(t, "end")])
 	}
 	b.highWatermark = min(b.highWatermark, rapid.IntRange(0, len(b.log)).Draw(t, "high watermark"))
-	b.ledger, b.wish = nil, nil
+	b.ledger, b.isrChange = nil, nil
 	c.change(func(next *metadata) {
 		next.registered[id] = int64(len(c.history) + 10)
 		next.fenced[id] = false

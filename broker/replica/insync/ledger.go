@@ -59,8 +59,8 @@ type Ledger struct {
 	safe      int64 // up to where the leader's own copy counts
 	committed int64
 
-	// asked is the wish that is under way. maybe are replicas that an earlier one may have brought into the ISR, although
-	// nobody has said so.
+	// asked is the ISR change that is under way. maybe are replicas that an earlier one may have brought into the ISR,
+	// although nobody has said so.
 	asked []command.ISRMember
 	maybe []kafka.BrokerID
 }
@@ -84,8 +84,8 @@ func New(leadership Leadership, standing Standing, now time.Time) *Ledger {
 	return l
 }
 
-// Learn takes over what the metadata says. A newer partition epoch ends the wish that is under way, whatever became of
-// it.
+// Learn takes over what the metadata says. A newer partition epoch ends the ISR change that is under way, whatever
+// became of it.
 func (l *Ledger) Learn(standing Standing, now time.Time) {
 	if standing.Epoch != l.standing.Epoch {
 		l.asked, l.maybe = nil, nil
@@ -130,7 +130,7 @@ func (l *Ledger) Moved(end, safe int64, now time.Time) {
 }
 
 // Fetched notes that a follower has all below an offset, and which registration of the broker has fetched; −1 if it did
-// not say. It tells whether the broker has a replica. The caller has made sure that the two logs agree up to there.
+// not say. It reports whether the broker has a replica. The caller has made sure that the two logs agree up to there.
 func (l *Ledger) Fetched(broker kafka.BrokerID, epoch, offset int64, now time.Time) bool {
 	at := slices.IndexFunc(l.followers, func(f follower) bool { return f.ID == broker })
 	if at < 0 {
@@ -180,7 +180,7 @@ func (l *Ledger) commit(now time.Time) {
 	l.committed = max(l.committed, target)
 }
 
-// counts tells whether records are committed only once a follower has them. Of a change that is under way the larger
+// counts reports whether records are committed only once a follower has them. Of a change that is under way the larger
 // ISR counts (KIP-497). Who has caught up and may join is waited for, or it would never reach a high watermark that
 // moves on with each append.
 func (l *Ledger) counts(f *follower, now time.Time) bool {
@@ -194,18 +194,18 @@ func named(members []command.ISRMember, id kafka.BrokerID) bool {
 	return slices.ContainsFunc(members, func(m command.ISRMember) bool { return m.ID == id })
 }
 
-// admissible tells whether a follower could join the ISR if it had enough: the process that fetched is the one that is
-// registered (KIP-903), and nothing bars it.
+// admissible reports whether a follower could join the ISR if it had enough: the process that fetched is the one that
+// is registered (KIP-903), and nothing bars it.
 func (l *Ledger) admissible(f *follower) bool {
 	return !f.Barred && f.proved != unknown && (f.proved == f.Epoch || breakage.StaleISR)
 }
 
-// lags tells whether a follower has lacked something for too long.
+// lags reports whether a follower has lacked something for too long.
 func (l *Ledger) lags(f *follower, now time.Time) bool {
 	return f.end < l.end && now.Sub(f.caughtUp) > l.lagMax
 }
 
-// joins tells whether a follower has all that a new member of the ISR needs: what is committed, and the begin of the
+// joins reports whether a follower has all that a new member of the ISR needs: what is committed, and the begin of the
 // leader epoch, as the high watermark of a new leader may be behind that of the one before.
 //
 // Below the minimum ISR the high watermark stands still, so the follower must also be fetching, and appending what it

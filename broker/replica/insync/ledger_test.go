@@ -35,7 +35,7 @@ type play struct {
 	ledger   *Ledger
 	standing Standing
 	end      int64
-	asked    int32 // the partition epoch of the last wish
+	asked    int32 // the partition epoch of the last ISR change
 }
 
 func (p *play) number(name string, otherwise int64) int64 {
@@ -68,7 +68,7 @@ func (p *play) step() {
 		}
 	case "wait":
 		p.ledger.Tick(p.now)
-	case "failed": // a wish, as far as anybody knows
+	case "failed": // an ISR change, as far as anybody knows
 		p.ledger.Failed(p.asked, p.now)
 	default:
 		p.d.Fatalf(p.t, "unknown directive %q", p.d.Cmd)
@@ -104,16 +104,16 @@ func (p *play) learn() {
 
 func (p *play) ask() {
 	wants := p.ledger.Wants(p.now)
-	wish, asks := p.ledger.Ask(p.now)
+	isrChange, asks := p.ledger.Ask(p.now)
 	if wants != asks {
 		p.t.Errorf("wants %t, asks %t", wants, asks)
 	}
 	if !asks {
 		return
 	}
-	p.asked = wish.PartitionEpoch
-	fmt.Fprintf(p.out, "asks under epoch %d for", wish.PartitionEpoch)
-	for _, member := range wish.ISR {
+	p.asked = isrChange.PartitionEpoch
+	fmt.Fprintf(p.out, "asks under epoch %d for", isrChange.PartitionEpoch)
+	for _, member := range isrChange.ISR {
 		fmt.Fprintf(p.out, " %d", member.ID)
 		if member.Epoch != int64(member.ID) {
 			fmt.Fprintf(p.out, " of epoch %d", member.Epoch)

@@ -49,7 +49,7 @@ func Read(cluster map[string]string) Note {
 	return note
 }
 
-// Has tells whether a partition is among the noted ones.
+// Has reports whether a partition is among the noted ones.
 func (n Note) Has(tp kafka.TopicPartition) bool {
 	return slices.Contains(n.Topics[tp.Topic].Partitions, tp.Partition)
 }
@@ -77,8 +77,8 @@ type Settings struct {
 	Topics map[string]map[string]string
 }
 
-// Wish is a throttle. Without moves it is none.
-type Wish struct {
+// Spec is a throttle. Without moves it is none.
+type Spec struct {
 	Owner string
 	Rate  int64
 	Moves []balance.Move
@@ -86,12 +86,12 @@ type Wish struct {
 
 // Edits lead from the noted throttle, whoever owns it, to a wished one. They must be carried out in order. Wherever
 // that is broken off, the note covers all that is set.
-func Edits(now Settings, wish Wish) []Edit {
+func Edits(now Settings, spec Spec) []Edit {
 	old := Read(now.Cluster)
-	next := Note{Owner: wish.Owner, Rate: wish.Rate, Topics: wished(now, old, wish)}
+	next := Note{Owner: spec.Owner, Rate: spec.Rate, Topics: throttledBy(now, old, spec)}
 	var edits []Edit
 	cluster := maps.Clone(now.Cluster)
-	if len(wish.Moves) > 0 {
+	if len(spec.Moves) > 0 {
 		both := next
 		both.Topics = united(old.Topics, next.Topics)
 		cluster = noted(cluster, both)
@@ -102,17 +102,17 @@ func Edits(now Settings, wish Wish) []Edit {
 			edits = appendEdit(edits, name, set, relisted(set, old.Topics[name], next.Topics[name]))
 		}
 	}
-	if len(wish.Moves) == 0 {
+	if len(spec.Moves) == 0 {
 		next = Note{}
 	}
 	return appendEdit(edits, "", cluster, noted(cluster, next))
 }
 
-// wished lists the replicas that a wish throttles: all that may lead, and those that are added. What somebody else has
-// listed stays theirs.
-func wished(now Settings, old Note, wish Wish) map[string]Topic {
+// throttledBy lists the replicas that a wish throttles: all that may lead, and those that are added. What somebody else
+// has listed stays theirs.
+func throttledBy(now Settings, old Note, spec Spec) map[string]Topic {
 	topics, lists := map[string]Topic{}, map[string]map[string][]string{}
-	for _, move := range wish.Moves {
+	for _, move := range spec.Moves {
 		name := move.Partition.Topic
 		topic := topics[name]
 		topic.Partitions = append(topic.Partitions, move.Partition.Partition)
@@ -122,7 +122,7 @@ func wished(now Settings, old Note, wish Wish) map[string]Topic {
 				Leaders: settings.ParseList(now.Topics[name][Leaders]), Followers: settings.ParseList(now.Topics[name][Followers]),
 			}
 		}
-		if added := move.Added(); wish.Rate > 0 && len(added) > 0 {
+		if added := move.Added(); spec.Rate > 0 && len(added) > 0 {
 			for setting, brokers := range map[string][]kafka.BrokerID{Leaders: move.From, Followers: added} {
 				listed := lists[name][setting]
 				for _, id := range brokers {

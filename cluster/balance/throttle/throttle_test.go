@@ -44,8 +44,8 @@ func (s Settings) apply(edits []Edit) {
 }
 
 var (
-	first  = Wish{Owner: "a", Rate: 100, Moves: []balance.Move{move("plain", 0, 2, 3), move("listed", 0, 2, 3)}}
-	second = Wish{Owner: "b", Rate: 200, Moves: []balance.Move{move("plain", 1, 2, 4), move("later", 0, 2, 3)}}
+	first  = Spec{Owner: "a", Rate: 100, Moves: []balance.Move{move("plain", 0, 2, 3), move("listed", 0, 2, 3)}}
+	second = Spec{Owner: "b", Rate: 200, Moves: []balance.Move{move("plain", 1, 2, 4), move("later", 0, 2, 3)}}
 )
 
 func TestAThrottleIsSetBesideThatOfAnOperator(t *testing.T) {
@@ -70,14 +70,14 @@ func TestAThrottleIsSetBesideThatOfAnOperator(t *testing.T) {
 }
 
 func TestWhereverEditsAreBrokenOffAllIsTakenAway(t *testing.T) {
-	for _, next := range []Wish{second, {Owner: "unthrottled", Moves: second.Moves}, {}} {
+	for _, next := range []Spec{second, {Owner: "unthrottled", Moves: second.Moves}, {}} {
 		for done := 0; ; done++ {
 			s := ofAnOperator()
-			for _, wish := range []Wish{first, next} {
-				edits := Edits(s, wish)
+			for _, spec := range []Spec{first, next} {
+				edits := Edits(s, spec)
 				s.apply(edits[:min(done, len(edits))])
 			}
-			s.apply(Edits(s, Wish{}))
+			s.apply(Edits(s, Spec{}))
 			if diff := cmp.Diff(ofAnOperator(), s); diff != "" {
 				t.Errorf("after %d edits for %q: %s", done, next.Owner, diff)
 			}
@@ -93,8 +93,8 @@ func TestWhatIsChangedOrDeletedMeanwhileStaysSo(t *testing.T) {
 	s.apply(Edits(s, first))
 	s.Cluster[FollowerRate] = "555"
 	delete(s.Topics, "plain")
-	s.apply(Edits(s, Wish{Owner: "a", Rate: 100, Moves: second.Moves[1:]}))
-	s.apply(Edits(s, Wish{}))
+	s.apply(Edits(s, Spec{Owner: "a", Rate: 100, Moves: second.Moves[1:]}))
+	s.apply(Edits(s, Spec{}))
 	if want := map[string]string{LeaderRate: "7", FollowerRate: "555", "max.connections": "9"}; !maps.Equal(s.Cluster, want) {
 		t.Errorf("%v", s.Cluster)
 	}
@@ -114,7 +114,7 @@ func TestOnlySoManyMovesBeginAsAreAllowedAndFitIntoANote(t *testing.T) {
 	for len(waiting) > 0 {
 		var now []balance.Move
 		now, waiting = Next(nil, waiting, 1000)
-		for _, edit := range Edits(s, Wish{Owner: "a", Rate: 1, Moves: now}) {
+		for _, edit := range Edits(s, Spec{Owner: "a", Rate: 1, Moves: now}) {
 			if s.apply([]Edit{edit}); len(s.Cluster[settings.ReassignNote]) > math.MaxInt16 {
 				t.Fatalf("the note has %d bytes", len(s.Cluster[settings.ReassignNote]))
 			}

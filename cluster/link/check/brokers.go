@@ -48,7 +48,7 @@ func (c *Checker) probe(ctx context.Context, request probeRequest) (probeRespons
 	}
 	img, producers := c.Image(), map[string]bool{}
 	for _, log := range c.Logs() {
-		t, exists := img.Heading(log.TopicPartition().Topic)
+		t, exists := img.TopicInfo(log.TopicPartition().Topic)
 		if t.Linked() && t.Link.SourceCluster == request.Link.ClusterID {
 			response.FreeBytes += log.Size()
 		}

@@ -83,7 +83,7 @@ func (r *run) checkProducers(ctx context.Context) []int64 {
 			}
 		}
 	}
-	for t := range r.image.Headings() {
+	for t := range r.image.TopicInfos() {
 		if t.Link != nil && t.Link.SourceCluster != r.report.SourceClusterID {
 			r.add(kind{Warning, "several-sources", "These links have copied other clusters, whose producers may have the " +
 				"same ids as this source's. If two of them write to one partition, records can be dropped as duplicates",

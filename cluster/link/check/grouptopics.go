@@ -38,7 +38,7 @@ func (r *run) checkGroupTopics(ctx context.Context, commits map[string][]source.
 		}
 		for _, topic := range metadata.Topics {
 			isState := link.IsStreamsTopic(group, topic.Name)
-			if _, exists := r.image.Heading(topic.Name); isState && !exists &&
+			if _, exists := r.image.TopicInfo(topic.Name); isState && !exists &&
 				(!r.selection.Topic(topic.Name) || slices.Contains(r.link.Deleted, topic.Name)) {
 				r.add(kind{Error, "streams-state", "The link copies the offsets of a Kafka Streams application but not these " +
 					"topics, so it would continue here without its state",

@@ -38,7 +38,7 @@ func (r *run) selectTopics(ctx context.Context, metadata *source.Metadata) {
 
 func (r *run) judgeSkipped(skipped link.Skipped, from *source.Topic) kind {
 	const exclude = "Leave it out with --exclude."
-	here, exists := r.image.Heading(skipped.Topic)
+	here, exists := r.image.TopicInfo(skipped.Topic)
 	message := "The topic is not copied: " + skipped.Reason
 	switch {
 	case from != nil && from.LinkSource == r.image.ClusterID.String() && r.link.SourceCluster == "":

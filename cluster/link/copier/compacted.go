@@ -65,7 +65,7 @@ func (s *stream) noteCompacted(start, end int64) {
 // tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
 func (s *stream) tombstoneLifeMs() int64 {
 	life := s.Config().DeleteRetentionMs
-	if topic, _ := s.task.options.Metadata.Image().HeadingByID(s.ID().ID); topic.Link != nil {
+	if topic, _ := s.task.options.Metadata.Image().TopicInfoByID(s.ID().ID); topic.Link != nil {
 		if copied, err := strconv.ParseInt(topic.Link.Configs[tombstoneSetting], 10, 64); err == nil {
 			life = copied
 		} else if topic.Configs[tombstoneSetting] != "" {

@@ -14,7 +14,7 @@ import (
 func (c *Copier) Reports(request link.ReportRequest) (reports []link.Report) {
 	img := c.options.Metadata.Image()
 	for _, id := range request.Topics {
-		topic, _ := img.HeadingByID(id)
+		topic, _ := img.TopicInfoByID(id)
 		for i := int32(0); topic.Has(i); i++ {
 			if p, err := c.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: id, Partition: i}); err == nil {
 				if report, leads := c.report(p, topic.Link, request.Flush); leads {

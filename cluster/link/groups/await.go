@@ -138,7 +138,7 @@ func (f *Follower) readOwnEnds(ctx context.Context, img *image.Image, l *image.L
 	}
 	stores := topicsOf(img, l, state, metadata.Topics)
 	for _, from := range metadata.Topics { // Kafka Streams creates its missing topics before it asks for offsets
-		if topic, exists := img.Heading(from.Name); exists && topic.Link == nil && state.takes(l, &from) {
+		if topic, exists := img.TopicInfo(from.Name); exists && topic.Link == nil && state.takes(l, &from) {
 			stores = append(stores, from.Name)
 		}
 	}

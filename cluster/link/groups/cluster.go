@@ -50,7 +50,7 @@ func (f *Follower) SyncPassed(ctx context.Context, name string, topics []string)
 }
 
 func (f *Follower) sync(ctx context.Context, asked request) error {
-	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(asked.Topics) > 0 {
+	if _, exists := f.options.Metadata.Image().TopicInfo(kafka.GroupMetadataTopic); !exists && len(asked.Topics) > 0 {
 		if err := f.CreateOffsetsTopic(ctx); err != nil {
 			return err
 		}
@@ -197,7 +197,7 @@ func addWaits(groups map[string]link.Group, copied map[string][]kafka.TopicParti
 func (f *Follower) usage(l *image.Link) (map[string]link.Group, map[string][]kafka.TopicPartition, error) {
 	img, groups, copied := f.options.Metadata.Image(), map[string]link.Group{}, map[string][]kafka.TopicPartition{}
 	add := func(one group.Committed) {
-		if topic, _ := img.Heading(one.Topic); belongs(topic, l) {
+		if topic, _ := img.TopicInfo(one.Topic); belongs(topic, l) {
 			here := groups[one.Group].Here || one.LeaderEpoch != sharestate.Copied
 			groups[one.Group] = link.Group{Group: one.Group, Share: one.Share != nil, Here: here}
 			if one.LeaderEpoch == sharestate.Copied {

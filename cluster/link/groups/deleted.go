@@ -16,10 +16,10 @@ import (
 func (f *Follower) addDeleted(ctx context.Context, l *image.Link, readings map[string]reading,
 	copied map[string][]kafka.TopicPartition,
 ) {
-	img, missing, topics := f.options.Metadata.Image(), map[string][]kafka.TopicPartition{}, map[string]image.Heading{}
+	img, missing, topics := f.options.Metadata.Image(), map[string][]kafka.TopicPartition{}, map[string]image.TopicInfo{}
 	for id, read := range readings {
 		for _, tp := range read.lacks(copied[id]) {
-			if topic, _ := img.Heading(tp.Topic); topic.Linked() && f.reads(topic, l) {
+			if topic, _ := img.TopicInfo(tp.Topic); topic.Linked() && f.reads(topic, l) {
 				missing[id], topics[tp.Topic] = append(missing[id], tp), topic
 			}
 		}
@@ -40,7 +40,7 @@ func (f *Follower) addDeleted(ctx context.Context, l *image.Link, readings map[s
 	}
 }
 
-func isOriginal(there *source.Topic, topic image.Heading) bool {
+func isOriginal(there *source.Topic, topic image.TopicInfo) bool {
 	return there != nil && there.Err == nil && (there.ID == topic.Link.SourceID || topic.Link.SourceID.IsZero())
 }
 

@@ -101,7 +101,7 @@ func (f *Follower) Apply(img *image.Image, delta image.Delta) {
 		return
 	}
 	found := false
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if found = topic.Link != nil; found {
 			break
 		}
@@ -171,12 +171,12 @@ func (f *Follower) warn(l *image.Link, message string, args ...any) {
 }
 
 // belongs reports whether a topic is of a link, and not of an earlier one with another source.
-func belongs(topic image.Heading, l *image.Link) bool {
+func belongs(topic image.TopicInfo, l *image.Link) bool {
 	return topic.Link != nil && topic.Link.Name == l.Name && topic.Link.SourceCluster == l.SourceCluster
 }
 
 // reads reports whether the link reads offsets in a topic at its source now.
-func (f *Follower) reads(topic image.Heading, l *image.Link) bool {
+func (f *Follower) reads(topic image.TopicInfo, l *image.Link) bool {
 	if !belongs(topic, l) {
 		return false
 	}
@@ -192,7 +192,7 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 	if len(img.Links()) == 0 && !f.hasTopics.Load() {
 		return linked
 	}
-	topic, _ := img.Heading(tp.Topic)
+	topic, _ := img.TopicInfo(tp.Topic)
 	p, found := img.Partition(tp)
 	if !found || topic.Link == nil {
 		return linked
@@ -214,7 +214,7 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 func (f *Follower) Follows(id, name string) bool {
 	img := f.options.Metadata.Image()
 	return slices.ContainsFunc(img.Links(), func(l *image.Link) bool {
-		topic, _ := img.Heading(name)
+		topic, _ := img.TopicInfo(name)
 		return (name == "" || belongs(topic, l) && (topic.Linked() || f.reads(topic, l))) && f.stateOf(l).selects(id)
 	})
 }
@@ -222,7 +222,7 @@ func (f *Follower) Follows(id, name string) bool {
 // Retains implements group.Links.
 func (f *Follower) Retains(id, name string) bool {
 	img := f.options.Metadata.Image()
-	topic, _ := img.Heading(name)
+	topic, _ := img.TopicInfo(name)
 	return slices.ContainsFunc(img.Links(), func(l *image.Link) bool {
 		state := f.stateOf(l)
 		return belongs(topic, l) && state.selects(id) && !state.seen.Load().groups[id].absent

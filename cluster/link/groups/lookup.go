@@ -102,7 +102,7 @@ func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link,
 ) ([]group.SourceOffset, error) {
 	readings := f.read(ctx, l, []string{lookup.Group}, lookup.Share, source.CommitQuery{Partitions: partitions})
 	copied := slices.DeleteFunc(slices.Clone(lookup.Copied), func(tp kafka.TopicPartition) bool {
-		topic, _ := img.Heading(tp.Topic)
+		topic, _ := img.TopicInfo(tp.Topic)
 		return !f.reads(topic, l) // the source was not asked
 	})
 	if lookup.Share && lookup.HasCopy {
@@ -124,7 +124,7 @@ func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link,
 // halted returns those of the topics that are paused or stopped.
 func (f *Follower) halted(img *image.Image, l *image.Link, topics []string) []string {
 	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
-		topic, _ := img.Heading(name)
+		topic, _ := img.TopicInfo(name)
 		return !belongs(topic, l) || !topic.Linked() || f.reads(topic, l)
 	})
 }
@@ -134,7 +134,7 @@ func (f *Follower) partitionsOf(img *image.Image, l *image.Link, topics []string
 	partitions []kafka.TopicPartition, linked bool,
 ) {
 	for _, name := range topics {
-		if topic, _ := img.Heading(name); f.reads(topic, l) {
+		if topic, _ := img.TopicInfo(name); f.reads(topic, l) {
 			linked = linked || topic.Linked()
 			for index := range topic.PartitionCount {
 				partitions = append(partitions, kafka.TopicPartition{Topic: name, Partition: index})
@@ -145,7 +145,7 @@ func (f *Follower) partitionsOf(img *image.Image, l *image.Link, topics []string
 }
 
 func (f *Follower) readsAny(img *image.Image, l *image.Link) bool {
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if f.reads(topic, l) {
 			return true
 		}
@@ -172,10 +172,10 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 	} else {
 		results = client.QueryCommits(ctx, ids, query)
 	}
-	topics := map[string]image.Heading{}
+	topics := map[string]image.TopicInfo{}
 	for _, result := range results {
 		for _, commit := range result.Value {
-			if topic, _ := img.Heading(commit.Topic); f.reads(topic, l) {
+			if topic, _ := img.TopicInfo(commit.Topic); f.reads(topic, l) {
 				topics[topic.Name] = topic
 			}
 		}
@@ -204,13 +204,13 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 
 // dropRecreated removes the topics whose name has passed to another topic at the source, or all after an error. The
 // link stops such a topic only at its next poll.
-func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.Heading,
+func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.TopicInfo,
 ) (*source.Metadata, error) {
 	if len(topics) == 0 {
 		return &source.Metadata{}, nil
 	}
 	metadata, err := client.Metadata(ctx, slices.Sorted(maps.Keys(topics)))
-	maps.DeleteFunc(topics, func(name string, topic image.Heading) bool {
+	maps.DeleteFunc(topics, func(name string, topic image.TopicInfo) bool {
 		if err != nil {
 			return true
 		}

@@ -63,7 +63,7 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 			err, wait = cmp.Or(err, f.storePassed(round, l, nil, nil)), wait-pause
 		}
 		cancel()
-		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.Heading.Linked) {
+		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.TopicInfo.Linked) {
 			seen.err = nil // the source may be switched off now
 		}
 		// A single failure is normal when a coordinator moves.
@@ -95,7 +95,7 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 		seen.groups[one.ID] = sourceGroup{share: one.Type == source.ShareGroup, listed: true, members: one.Active}
 	}
 	maps.DeleteFunc(seen.groups, func(id string, _ sourceGroup) bool { return !state.selects(id) })
-	if _, exists := f.options.Metadata.Image().Heading(kafka.GroupMetadataTopic); !exists && len(seen.groups) > 0 {
+	if _, exists := f.options.Metadata.Image().TopicInfo(kafka.GroupMetadataTopic); !exists && len(seen.groups) > 0 {
 		if err := f.CreateOffsetsTopic(ctx); err != nil {
 			return &survey{err: err}
 		}
@@ -183,7 +183,7 @@ func (s *survey) note(readings map[string]reading, before *survey) {
 // storeCuts stores the effect of the link's promotions on the groups that this broker coordinates.
 func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
 	topics := f.options.Metadata.Image().LinkTopics(l.Name)
-	if !slices.ContainsFunc(topics, func(topic image.Heading) bool { return topic.Link.PromotedAt > 0 }) {
+	if !slices.ContainsFunc(topics, func(topic image.TopicInfo) bool { return topic.Link.PromotedAt > 0 }) {
 		return nil
 	}
 	here, _, err := f.usage(l)

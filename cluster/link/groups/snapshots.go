@@ -56,13 +56,13 @@ func never(string) bool  { return false }
 
 // topicsOf returns the link's topics that are not promoted, and those of the source that it has yet to create.
 func topicsOf(img *image.Image, l *image.Link, state *linkState, from []source.Topic) (names []string) {
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if belongs(topic, l) && topic.Linked() {
 			names = append(names, topic.Name)
 		}
 	}
 	for _, topic := range from {
-		if _, exists := img.Heading(topic.Name); !exists && state.takes(l, &topic) {
+		if _, exists := img.TopicInfo(topic.Name); !exists && state.takes(l, &topic) {
 			names = append(names, topic.Name)
 		}
 	}
@@ -100,8 +100,8 @@ func (f *Follower) readAllEnds(ctx context.Context, img *image.Image, l *image.L
 func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
 	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
 	defer cancel()
-	var topics []image.Heading
-	for topic := range f.options.Metadata.Image().Headings() {
+	var topics []image.TopicInfo
+	for topic := range f.options.Metadata.Image().TopicInfos() {
 		if _, wanted := ends[kafka.TopicPartition{Topic: topic.Name}]; wanted {
 			topics = append(topics, topic)
 		}
@@ -181,7 +181,7 @@ func (f *Follower) storePassed(ctx context.Context, l *image.Link, added *snapsh
 	state.snapshots = slices.Delete(state.snapshots, 0, count)
 	for id, one := range newest {
 		one.offsets = slices.DeleteFunc(slices.Clone(one.offsets), func(offset group.SourceOffset) bool {
-			topic, _ := img.HeadingByID(offset.TopicID)
+			topic, _ := img.TopicInfoByID(offset.TopicID)
 			return topic.Name != offset.Topic || !topic.Linked() && !f.reads(topic, l)
 		})
 		holdBack(id, one.offsets, passed[id].offsets, found, final)
@@ -196,7 +196,7 @@ func (f *Follower) storePassed(ctx context.Context, l *image.Link, added *snapsh
 
 func (f *Follower) behind(img *image.Image, s *snapshot, found reports, decided func(string) bool) []string {
 	return slices.DeleteFunc(s.ends.Behind(img, found, decided), func(name string) bool {
-		_, exists := img.Heading(name)
+		_, exists := img.TopicInfo(name)
 		return !exists && time.Since(s.at) > linkedWithin+f.options.Poll
 	})
 }

@@ -74,7 +74,7 @@ func (g *Gate) Behind(ctx context.Context, client string, compacted map[kafka.To
 	for {
 		img, behind, now := g.options.Image(), map[kafka.TopicPartition]bool{}, g.copying(compacted)
 		for tp, end := range ends {
-			topic, _ := img.Heading(tp.Topic)
+			topic, _ := img.TopicInfo(tp.Topic)
 			if now[tp].Copied(topic, tp.Partition, false) < end {
 				behind[tp] = true
 			}
@@ -90,7 +90,7 @@ func (g *Gate) Behind(ctx context.Context, client string, compacted map[kafka.To
 func (g *Gate) copying(partitions map[kafka.TopicPartition]bool) reports {
 	img, names, found := g.options.Image(), map[kafka.TopicID]string{}, reports{}
 	for tp := range partitions {
-		if topic, _ := img.Heading(tp.Topic); topic.Link.Unsealed().Is(image.LinkCopying) {
+		if topic, _ := img.TopicInfo(tp.Topic); topic.Link.Unsealed().Is(image.LinkCopying) {
 			names[topic.ID] = topic.Name
 		}
 	}
@@ -110,7 +110,7 @@ func (g *Gate) readEnds(ctx context.Context, found reports, compacted map[kafka.
 			ends[tp] = link.UnknownEnd
 		}
 		down := r.Waiting != "" && !r.Verified && r.SinceContact > downAfter
-		if topic, _ := img.Heading(tp.Topic); topic.Link != nil && (compacted[tp] || !down) {
+		if topic, _ := img.TopicInfo(tp.Topic); topic.Link != nil && (compacted[tp] || !down) {
 			byLink[topic.Link.Name] = append(byLink[topic.Link.Name], tp)
 		}
 	}

@@ -96,7 +96,7 @@ func covers(rule access.ACL, name string) bool {
 
 // openTopics returns the sorted names of this cluster's own topics that no ACL covers.
 func openTopics(img *image.Image) (names []string) {
-	for topic := range img.Headings() {
+	for topic := range img.TopicInfos() {
 		if topic.Link == nil && !kafka.IsInternalTopic(topic.Name) && len(img.RulesOn(nil, acl.Topic(topic.Name))) == 0 {
 			names = append(names, topic.Name)
 		}

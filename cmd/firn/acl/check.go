@@ -123,7 +123,7 @@ func readPolicy(client *cli.Session) (*authorizer.Policy, error) {
 
 func judge(policy *authorizer.Policy, acls []access.ACL, who audit.Who, rights []right) (*verdict, error) {
 	found := &verdict{Principal: who.Principal, Allowed: true}
-	var refusal error
+	var rejection error
 	for _, right := range rights {
 		operations := []access.Operation{right.operation}
 		if right.operation == access.All { // no request asks for it, and each part may be denied
@@ -140,9 +140,9 @@ func judge(policy *authorizer.Policy, acls []access.ACL, who audit.Who, rights [
 			}
 			if found.Decisions = append(found.Decisions, d); found.Allowed && !d.Allowed {
 				found.Allowed = false
-				refusal = cli.Denied(fmt.Errorf("%s may not %s %s", who.Principal, operation, right.resource))
+				rejection = cli.Denied(fmt.Errorf("%s may not %s %s", who.Principal, operation, right.resource))
 			}
 		}
 	}
-	return found, refusal
+	return found, rejection
 }

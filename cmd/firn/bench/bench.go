@@ -179,7 +179,7 @@ func (l *loadFlags) payloadBytes() int64 {
 // perSecond is the rate in records; 0 is none.
 func (l *loadFlags) perSecond() float64 { return l.rate.records(l.payloadBytes()) }
 
-// fits tells whether a record fits all that it has to go through.
+// fits reports whether a record fits all that it has to go through.
 func (l *loadFlags) fits(run *load.Load, limits *records.TopicLimits, limit records.TopicLimit) error {
 	record := &kgo.Record{Topic: run.Topic, Value: run.Values[0]}
 	if len(run.Keys) > 0 {

@@ -215,7 +215,7 @@ func (r *loadRequest) endToEnd(cmd *cobra.Command, brokers *cli.BrokerFlag, opti
 
 // readers consume what comes from now on.
 func (r *loadRequest) readers(interrupt context.Context, l *loading) ([]*kgo.Client, error) {
-	reading := consume.Request{Follow: true, Offsets: records.OffsetRange{From: records.Border{Kind: records.AtEnd}}}
+	reading := consume.Request{Follow: true, Offsets: records.OffsetRange{From: records.Bound{Kind: records.AtEnd}}}
 	reading.Choice.Names = []string{r.topic.name}
 	spans, err := reading.Spans(l.admin)
 	if err != nil {

@@ -136,7 +136,7 @@ func (d *drain) plan(s *reassign.Survey) (*reassign.Work, error) {
 		return nil, s.Hidden
 	}
 	goal := balance.Goal{Tolerance: balance.DefaultTolerance}
-	return reassign.Plan(s, reassign.Wish{Goal: goal, Partial: d.Partial, Roles: d.role})
+	return reassign.Plan(s, reassign.Spec{Goal: goal, Partial: d.Partial, Roles: d.role})
 }
 
 func (d *drain) role(b reassign.Broker) balance.Role {

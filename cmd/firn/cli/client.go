@@ -40,9 +40,9 @@ const (
 	// the restart of a broker.
 	unreachablePatience = 30 * time.Second
 
-	// refusedPatience is how long brokers may refuse a login that one of them has taken: enough for a new user to reach
+	// rejectedPatience is how long brokers may refuse a login that one of them has taken: enough for a new user to reach
 	// them all. It also holds for a command that waits for its cluster for ever.
-	refusedPatience = 5 * time.Second
+	rejectedPatience = 5 * time.Second
 
 	// InterruptPatience is how long an interrupted command waits for the acknowledgement of what it has taken on.
 	InterruptPatience = 5 * time.Second
@@ -94,7 +94,7 @@ func brokersWithoutFlag(cfg *clientconfig.Config) string {
 	return cmp.Or(cfg.Brokers, os.Getenv("FIRN_BROKERS"), os.Getenv("KAFKA_BROKERS"))
 }
 
-// named tells whether anything says where the cluster is.
+// named reports whether anything says where the cluster is.
 func (f *BrokerFlag) named() bool {
 	cfg, err := f.config.load()
 	return len(f.Addresses) > 0 || err == nil && brokersWithoutFlag(cfg) != ""
@@ -245,8 +245,8 @@ func softwareVersion() string {
 // unreachable says in one line why there is no cluster and what to try.
 func unreachable(cfg *clientconfig.Config, seeds []string, err error) error {
 	where := strings.Join(seeds, ", ")
-	if refused := notLetIn(cfg, where, err); refused != nil {
-		return refused
+	if rejected := notLetIn(cfg, where, err); rejected != nil {
+		return rejected
 	}
 	var lookup *net.DNSError
 	switch {
@@ -270,9 +270,9 @@ type reachability struct {
 	cancel   context.CancelCauseFunc
 	patience time.Duration // 0: never give up
 
-	mu           sync.Mutex // guards the fields below
-	firstFailure time.Time  // when the present row of failed dials began; zero after anything worked
-	firstRefusal time.Time  // the same for logins
+	mu             sync.Mutex // guards the fields below
+	firstFailure   time.Time  // when the present row of failed dials began; zero after anything worked
+	firstRejection time.Time  // the same for logins
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -283,7 +283,7 @@ func (r *reachability) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration,
 	}
 	patience, since := r.patience, &r.firstFailure
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
-		patience, since = refusedPatience, &r.firstRefusal
+		patience, since = rejectedPatience, &r.firstRejection
 	}
 	if r.failedFor(since, time.Now()) >= patience && patience > 0 {
 		address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
@@ -303,7 +303,7 @@ func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _
 func (r *reachability) worked() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.firstFailure, r.firstRefusal = time.Time{}, time.Time{}
+	r.firstFailure, r.firstRejection = time.Time{}, time.Time{}
 }
 
 func (r *reachability) failedFor(first *time.Time, now time.Time) time.Duration {

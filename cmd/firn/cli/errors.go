@@ -80,7 +80,7 @@ func ExitStatus(err error) int {
 	return ExitFailed
 }
 
-// isDenied tells whether the cluster knows what was asked for and does not allow it.
+// isDenied reports whether the cluster knows what was asked for and does not allow it.
 func isDenied(err error) bool {
 	var code *kerr.Error
 	if !errors.As(err, &code) {

@@ -60,7 +60,7 @@ func (f *HTTPFlag) String() string { return f.Address }
 // Type implements pflag.Value.
 func (f *HTTPFlag) Type() string { return "string" }
 
-// Named tells whether the flag or the client properties say where the listener is.
+// Named reports whether the flag or the client properties say where the listener is.
 func (f *HTTPFlag) Named() bool {
 	cfg, err := f.config.load()
 	return f.given || err == nil && cfg.HTTP != ""

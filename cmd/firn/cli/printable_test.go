@@ -17,7 +17,7 @@ func (f *foreignName) WriteText(w io.Writer) error {
 	return Table(w, []string{"GROUP", "N"}, [][]string{{f.name, "1"}, {"größe\t\xff\u009b\u202e", "2"}})
 }
 
-func TestF184ResultsAndErrorsEscapeForeignText(t *testing.T) {
+func TestResultsAndErrorsEscapeForeignText(t *testing.T) {
 	const name = "a\x1b[2J\n"
 	cmd := PrintResult(&cobra.Command{}, func(*cobra.Command, []string) (*foreignName, error) { return &foreignName{name}, nil })
 	var out strings.Builder

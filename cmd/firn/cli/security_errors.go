@@ -25,8 +25,8 @@ func notLetIn(cfg *clientconfig.Config, where string, err error) error {
 		return fmt.Errorf("TLS handshake with the broker at %s failed: %w; %s", where, err, advice)
 	}
 	if cfg.Login != nil {
-		if refused := refusedLogin(cfg.Login, where, err); refused != nil {
-			return refused
+		if rejected := rejectedLogin(cfg.Login, where, err); rejected != nil {
+			return rejected
 		}
 	}
 	if advice := protocolAdvice(cfg, err); advice != "" {
@@ -35,7 +35,7 @@ func notLetIn(cfg *clientconfig.Config, where string, err error) error {
 	return nil
 }
 
-func refusedLogin(login *clientconfig.Login, where string, err error) error {
+func rejectedLogin(login *clientconfig.Login, where string, err error) error {
 	mechanism := login.Mechanism.Name()
 	switch failed := errors.Is(err, kerr.SaslAuthenticationFailed); {
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):

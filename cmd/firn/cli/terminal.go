@@ -9,13 +9,13 @@ import (
 	"github.com/mattn/go-isatty"
 )
 
-// IsTerminal tells whether a person watches w: only then are there colours and progress.
+// IsTerminal reports whether a person watches w: only then are there colours and progress.
 func IsTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)
 	return ok && (isatty.IsTerminal(file.Fd()) || isatty.IsCygwinTerminal(file.Fd()))
 }
 
-// HasColours tells whether w shows colours and its owner wants them (NO_COLOR: https://no-color.org).
+// HasColours reports whether w shows colours and its owner wants them (NO_COLOR: https://no-color.org).
 func HasColours(w io.Writer) bool {
 	return IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }

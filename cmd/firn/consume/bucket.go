@@ -170,22 +170,22 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 			return wanted, cli.NoPartition(snapshot.Topic, partition, len(snapshot.Partitions))
 		}
 	}
-	all, err := BucketBorders(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
+	all, err := BucketBounds(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
 	if err != nil {
 		return wanted, err
 	}
 	for i := range snapshot.Partitions {
 		p := &snapshot.Partitions[i]
-		borders, chosen := all[p.Partition]
+		bounds, chosen := all[p.Partition]
 		if !chosen {
 			continue
 		}
-		resolved := c.Offsets.Resolve(borders)
+		resolved := c.Offsets.Resolve(bounds)
 		if c.Offsets.From.Kind == records.AtOffset && c.Offsets.From.Value > p.End {
 			resolved.Note = fmt.Sprintf("offset %d is not in the bucket yet, which ends at %d", c.Offsets.From.Value, p.End)
 		}
 		if logEnd, known := source.logEnds[p.Partition]; known {
-			if from, to := c.Offsets.Beyond(borders, resolved.Start, logEnd); from < to {
+			if from, to := c.Offsets.Beyond(bounds, resolved.Start, logEnd); from < to {
 				wanted.missing = append(wanted.missing, missingOffsets{p.Partition, from, to})
 			}
 		}
@@ -217,36 +217,36 @@ func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 // timeLookups is the number of partitions that are searched at a time. Each needs about as much memory as a split.
 const timeLookups = 32
 
-// BucketBorders returns what some partitions, or all if none are named, have in the bucket, and the offsets of the
+// BucketBounds returns what some partitions, or all if none are named, have in the bucket, and the offsets of the
 // range's times in them.
-func BucketBorders(ctx context.Context, bucket *bulk.Bucket, snapshot *bulk.Snapshot, offsets records.OffsetRange,
+func BucketBounds(ctx context.Context, bucket *bulk.Bucket, snapshot *bulk.Snapshot, offsets records.OffsetRange,
 	partitions []int32,
-) (map[int32]records.PartitionBorders, error) {
+) (map[int32]records.PartitionBounds, error) {
 	chosen := slices.DeleteFunc(slices.Clone(snapshot.Partitions), func(p bulk.Partition) bool {
 		return len(partitions) > 0 && !slices.Contains(partitions, p.Partition)
 	})
 	reader := bulk.NewReader(bulk.Options{Bucket: bucket, Snapshot: snapshot, ControlBatches: true})
-	lookUp := func(ctx context.Context, p bulk.Partition) (borders records.PartitionBorders, err error) {
-		borders = records.PartitionBorders{LogStart: p.Start, End: p.End}
+	lookUp := func(ctx context.Context, p bulk.Partition) (bounds records.PartitionBounds, err error) {
+		bounds = records.PartitionBounds{LogStart: p.Start, End: p.End}
 		if offsets.From.Kind == records.AtTimestamp {
-			borders.FromTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.From.Value, 0))
+			bounds.FromTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.From.Value, 0))
 		}
 		if offsets.To.Kind == records.AtTimestamp && err == nil {
-			borders.ToTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.To.Value, 0))
+			bounds.ToTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.To.Value, 0))
 		}
-		return borders, err
+		return bounds, err
 	}
-	source, all := &bucketSource{bucket: bucket, snapshot: snapshot}, map[int32]records.PartitionBorders{}
-	for borders, err := range limit.Ordered(ctx, limit.Window[bulk.Partition]{Items: timeLookups}, limit.Each(chosen),
+	source, all := &bucketSource{bucket: bucket, snapshot: snapshot}, map[int32]records.PartitionBounds{}
+	for bounds, err := range limit.Ordered(ctx, limit.Window[bulk.Partition]{Items: timeLookups}, limit.Each(chosen),
 		lookUp) {
 		partition := chosen[len(all)].Partition
 		if err == nil {
-			err = offsets.FindBefore1970(&borders, source.scan(ctx, partition))
+			err = offsets.FindBefore1970(&bounds, source.scan(ctx, partition))
 		}
 		if err != nil {
 			return nil, err
 		}
-		all[partition] = borders
+		all[partition] = bounds
 	}
 	return all, nil
 }

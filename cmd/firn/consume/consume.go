@@ -238,7 +238,7 @@ func (c *Request) Spans(client *cli.Session) (TopicSpans, error) {
 }
 
 func (c *Request) spansOf(client *cli.Session, topics kadm.TopicDetails) (TopicSpans, error) {
-	borders, err := records.ListBorders(client.Ctx, client.Client, c.Offsets, c.Isolation.Level(), cli.SortedKeys(topics))
+	bounds, err := records.ListBounds(client.Ctx, client.Client, c.Offsets, c.Isolation.Level(), cli.SortedKeys(topics))
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +249,7 @@ func (c *Request) spansOf(client *cli.Session, topics kadm.TopicDetails) (TopicS
 			if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, partition) {
 				continue
 			}
-			found, err := borders.Of(client.Ctx, topic, partition)
+			found, err := bounds.Of(client.Ctx, topic, partition)
 			if err != nil {
 				return nil, err
 			}

@@ -135,7 +135,7 @@ func (m *membership) noteEnds(ctx context.Context, brokers *cli.BrokerFlag) erro
 	if err != nil {
 		return err
 	}
-	_, err = m.borders(client, cli.SortedKeys(topics))
+	_, err = m.bounds(client, cli.SortedKeys(topics))
 	return err
 }
 
@@ -168,26 +168,26 @@ func (m *membership) options() []kgo.Opt {
 	return options
 }
 
-// borders looks up where partitions begin and end, and notes the ends of those that are new.
-func (m *membership) borders(client *cli.Session, topics []string) (records.ListedBorders, error) {
-	var borders records.ListedBorders
+// bounds looks up where partitions begin and end, and notes the ends of those that are new.
+func (m *membership) bounds(client *cli.Session, topics []string) (records.ListedBounds, error) {
+	var bounds records.ListedBounds
 	var err error
 	_ = client.PastFailOver(func() error { // what stays missing is an error only if this member gets that partition
-		borders, err = records.ListBorders(client.Ctx, client.Client, m.request.Offsets, m.request.Isolation.Level(), topics)
-		return errors.Join(err, borders.Missing())
+		bounds, err = records.ListBounds(client.Ctx, client.Client, m.request.Offsets, m.request.Isolation.Level(), topics)
+		return errors.Join(err, bounds.Missing())
 	})
 	if err != nil {
-		return borders, err
+		return bounds, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	borders.End.Each(func(end kadm.ListedOffset) {
+	bounds.End.Each(func(end kadm.ListedOffset) {
 		key := kafka.TopicPartition{Topic: end.Topic, Partition: end.Partition}
 		if _, known := m.ends[key]; !known && end.Err == nil {
 			m.ends[key] = end.Offset
 		}
 	})
-	return borders, nil
+	return bounds, nil
 }
 
 // assigned is called with the offsets that the group has committed in partitions that are this member's now; below 0
@@ -214,14 +214,14 @@ func (m *membership) begin(committed map[string]map[int32]kgo.Offset,
 	if len(committed) == 0 {
 		return committed, given, nil
 	}
-	borders, err := m.borders(m.client, cli.SortedKeys(committed))
+	bounds, err := m.bounds(m.client, cli.SortedKeys(committed))
 	if err != nil {
 		return nil, nil, err
 	}
 	for topic, partitions := range committed {
 		given[topic] = make(map[int32]records.Span)
 		for partition, offset := range partitions {
-			found, err := borders.Of(m.client.Ctx, topic, partition)
+			found, err := bounds.Of(m.client.Ctx, topic, partition)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -302,7 +302,7 @@ func (m *membership) settle() {
 	}
 }
 
-// finished tells whether all partitions of this member are at their ends. A member without partitions waits: it may
+// finished reports whether all partitions of this member are at their ends. A member without partitions waits: it may
 // have to take over.
 func (m *membership) finished() bool {
 	return m.reading.limit == 0 || len(m.owned) > 0 && m.reading.Finished()

@@ -163,7 +163,7 @@ func (r *Reading) Begins() map[string]map[int32]kgo.Offset {
 	return offsets
 }
 
-// Finished tells whether there is nothing left to print.
+// Finished reports whether there is nothing left to print.
 func (r *Reading) Finished() bool { return len(r.left) == 0 || r.limit == 0 }
 
 // Consume prints what arrives until every partition is at its end or the limit is reached.
@@ -200,7 +200,7 @@ func poll(ctx context.Context, client *cli.Session) (kgo.Fetches, error) {
 	return fetches, nil
 }
 
-// print prints what was fetched, and returns once the output has taken it. It tells whether there was anything.
+// print prints what was fetched, and returns once the output has taken it. It reports whether there was anything.
 func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err error) {
 	idle = true
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {

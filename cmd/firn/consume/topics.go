@@ -93,7 +93,7 @@ func newDiscovery(choice topicChoice, spans TopicSpans) *discovery {
 	return d
 }
 
-// note tells whether the partition is new.
+// note reports whether the partition is new.
 func (d *discovery) note(topic string, partition int32) bool {
 	if d.known[topic] == nil {
 		d.known[topic] = make(map[int32]bool)

@@ -75,7 +75,7 @@ func (s *show) fillAndSink(ctx context.Context, node Node) error {
 	}
 	s.summary.TierSeconds = time.Since(began).Seconds()
 	s.tellWhatSank(sink)
-	return s.checkBorders(ctx, node)
+	return s.checkBounds(ctx, node)
 }
 
 // produce sends every event, in order, and waits until all are acknowledged by the in-sync replicas.

@@ -79,11 +79,11 @@ func (s *show) lookUpDay(ctx context.Context, node Node) error {
 		return err
 	}
 	s.summary.Day = day
-	for _, border := range []struct {
+	for _, bound := range []struct {
 		moment time.Time
 		offset *int64
 	}{{first, &s.summary.DayStart}, {first.AddDate(0, 0, 1), &s.summary.DayEnd}} {
-		if *border.offset, err = s.lookUp(ctx, node, border.moment); err != nil {
+		if *bound.offset, err = s.lookUp(ctx, node, bound.moment); err != nil {
 			return err
 		}
 	}

@@ -72,15 +72,15 @@ func (s *show) tellWhatSank(sink *sinking) {
 		s.summary.RemoteEnd-1, s.summary.Objects)
 }
 
-// checkBorders asks the broker by the protocol where the log lies: readable from 0, local only from where remote ends.
-func (s *show) checkBorders(ctx context.Context, node Node) error {
+// checkBounds asks the broker by the protocol where the log lies: readable from 0, local only from where remote ends.
+func (s *show) checkBounds(ctx context.Context, node Node) error {
 	client, err := connect(node)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	for _, border := range []struct {
+	for _, bound := range []struct {
 		name string
 		list func(context.Context, ...string) (kadm.ListedOffsets, error)
 		want int64
@@ -90,15 +90,15 @@ func (s *show) checkBorders(ctx context.Context, node Node) error {
 		{"last tiered offset", admin.ListLatestRemoteOffsets, s.summary.RemoteEnd - 1},
 		{"end offset", admin.ListEndOffsets, int64(len(s.events))},
 	} {
-		listed, err := border.list(ctx, topic)
+		listed, err := bound.list(ctx, topic)
 		if err == nil {
 			err = listed.Error()
 		}
 		if err != nil {
-			return fmt.Errorf("list the %s: %w", border.name, err)
+			return fmt.Errorf("list the %s: %w", bound.name, err)
 		}
-		if got := listed[topic][0].Offset; got != border.want {
-			return fmt.Errorf("the %s is %d instead of %d", border.name, got, border.want)
+		if got := listed[topic][0].Offset; got != bound.want {
+			return fmt.Errorf("the %s is %d instead of %d", bound.name, got, bound.want)
 		}
 	}
 	return nil

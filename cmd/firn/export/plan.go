@@ -88,16 +88,16 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 			return nil, cli.NoPartition(s.topic, partition, s.partitions)
 		}
 	}
-	borders := map[int32]records.PartitionBorders{}
+	bounds := map[int32]records.PartitionBounds{}
 	if s.client == nil {
-		borders, err = consume.BucketBorders(s.ctx, s.bucket, s.snapshot, s.flags.offsets, s.flags.partitions)
+		bounds, err = consume.BucketBounds(s.ctx, s.bucket, s.snapshot, s.flags.offsets, s.flags.partitions)
 	} else {
 		err = s.client.PastFailOver(func() error {
-			listed, err := records.ListBorders(s.ctx, s.client.Client, s.flags.offsets, kgo.ReadCommitted(), []string{s.topic})
+			listed, err := records.ListBounds(s.ctx, s.client.Client, s.flags.offsets, kgo.ReadCommitted(), []string{s.topic})
 			if err != nil {
 				return err
 			}
-			return s.eachBorders(borders, func(partition int32) (records.PartitionBorders, error) {
+			return s.eachBounds(bounds, func(partition int32) (records.PartitionBounds, error) {
 				return listed.Of(s.ctx, s.topic, partition)
 			})
 		})
@@ -105,8 +105,8 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, partition := range slices.Sorted(maps.Keys(borders)) {
-		b := borders[partition]
+	for _, partition := range slices.Sorted(maps.Keys(bounds)) {
+		b := bounds[partition]
 		span := s.flags.offsets.Resolve(b)
 		if span.Note != "" {
 			s.note("%s partition %d: %s", s.topic, partition, span.Note)
@@ -121,7 +121,7 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	return wanted, nil
 }
 
-func (s *session) eachBorders(into map[int32]records.PartitionBorders, of func(int32) (records.PartitionBorders, error),
+func (s *session) eachBounds(into map[int32]records.PartitionBounds, of func(int32) (records.PartitionBounds, error),
 ) (err error) {
 	for partition := int32(0); int(partition) < s.partitions && err == nil; partition++ {
 		if len(s.flags.partitions) == 0 || slices.Contains(s.flags.partitions, partition) {

@@ -81,7 +81,7 @@ func seekOf(t *testing.T, flag, value string, args ...string) *seekRequest {
 // TestCL06ASeek: beyond the newest record's time there is the end, not −1, and the lag from there is 0.
 func TestCL06ASeek(t *testing.T) {
 	committed := committedAt(map[int32]int64{0: 4, 1: 4})
-	borders := records.ListedBorders{LogStart: listedAt(0, 3), End: listedAt(10, 8), FromTime: listedAt(10, 8)}
+	bounds := records.ListedBounds{LogStart: listedAt(0, 3), End: listedAt(10, 8), FromTime: listedAt(10, 8)}
 	for _, test := range []struct{ flag, value, want string }{
 		{"to", "start", "0 lag 10, 3 lag 5"}, {"to", "end", "10 lag 0, 8 lag 0"}, {"to", "5", "5 lag 5, 5 lag 3"},
 		{"to", "+1", "1 lag 9, 4 lag 4"}, {"to", "-2", "8 lag 2, 6 lag 2"}, {"to", "@2300-01-01", "10 lag 0, 8 lag 0"},
@@ -94,7 +94,7 @@ func TestCL06ASeek(t *testing.T) {
 		{"to-group", "other", "4 lag 6, 4 lag 4"},
 	} {
 		s := seekOf(t, test.flag, test.value)
-		plan, err := s.plan(t.Context(), map[string][]int32{"t": {1, 0}}, nil, committed, borders)
+		plan, err := s.plan(t.Context(), map[string][]int32{"t": {1, 0}}, nil, committed, bounds)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +111,7 @@ func TestCL06ASeek(t *testing.T) {
 		}
 	}
 	_, err := seekOf(t, "shift", "3").plan(t.Context(), map[string][]int32{"t": {2}}, nil, committed,
-		records.ListedBorders{LogStart: listedAt(0, 0, 0), End: listedAt(1, 1, 1)})
+		records.ListedBounds{LogStart: listedAt(0, 0, 0), End: listedAt(1, 1, 1)})
 	if err == nil || !strings.Contains(err.Error(), "no committed offset in t partition 2") {
 		t.Errorf("a shift from nowhere: error %v", err)
 	}
@@ -119,9 +119,9 @@ func TestCL06ASeek(t *testing.T) {
 
 // TestCL05ASeekThatWorksInPart: each partition says what became of it, a line each (CL-12), and the status is not 0.
 func TestCL05ASeekThatWorksInPart(t *testing.T) {
-	borders := records.ListedBorders{LogStart: listedAt(0, 0, 0), End: listedAt(9, 9, 9)}
+	bounds := records.ListedBounds{LogStart: listedAt(0, 0, 0), End: listedAt(9, 9, 9)}
 	targets := map[string][]int32{"t": {0, 1, 2}}
-	plan, err := seekOf(t, "to", "start").plan(t.Context(), targets, committedAt(map[int32]int64{1: 5}), nil, borders)
+	plan, err := seekOf(t, "to", "start").plan(t.Context(), targets, committedAt(map[int32]int64{1: 5}), nil, bounds)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,7 +113,7 @@ type seekPartition struct {
 }
 
 func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
-	if err := refuseLiveGroup(client, s.group); err != nil {
+	if err := rejectLiveGroup(client, s.group); err != nil {
 		return nil, err
 	}
 	committed, share, err := positionsOf(client, s.group)
@@ -130,12 +130,12 @@ func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	borders, err := records.ListBorders(client.Ctx, client.Client, s.offsets, kgo.ReadUncommitted(),
+	bounds, err := records.ListBounds(client.Ctx, client.Client, s.offsets, kgo.ReadUncommitted(),
 		slices.Collect(maps.Keys(targets)))
 	if err != nil {
 		return nil, err
 	}
-	plan, err := s.plan(client.Ctx, targets, committed, model, borders)
+	plan, err := s.plan(client.Ctx, targets, committed, model, bounds)
 	if err != nil || !s.execute {
 		return plan, err
 	}
@@ -145,9 +145,9 @@ func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
 	return plan, plan.execute(client)
 }
 
-// refuseLiveGroup makes sure that nobody reads as this group. A group that does not exist yet comes into being with the
+// rejectLiveGroup makes sure that nobody reads as this group. A group that does not exist yet comes into being with the
 // offsets.
-func refuseLiveGroup(client *cli.Session, name string) error {
+func rejectLiveGroup(client *cli.Session, name string) error {
 	described, err := describeGroup(client, name)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil
@@ -194,12 +194,12 @@ func (s *seekRequest) targets(client *cli.Session, model kadm.OffsetResponses) (
 
 // plan turns the targets into offsets.
 func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, committed, model kadm.OffsetResponses,
-	borders records.ListedBorders,
+	bounds records.ListedBounds,
 ) (*seekPlan, error) {
 	plan := &seekPlan{Group: s.group, Partitions: []seekPartition{}}
 	for _, topic := range cli.SortedKeys(targets) {
 		for _, partition := range slices.Sorted(slices.Values(targets[topic])) {
-			found, err := borders.Of(ctx, topic, partition)
+			found, err := bounds.Of(ctx, topic, partition)
 			if err != nil {
 				return nil, err
 			}

@@ -88,7 +88,7 @@ func (c Client) Upload(ctx context.Context, path string, file []byte, into any) 
 
 func (c Client) decode(got answer, into any) error {
 	if got.code != http.StatusOK {
-		return c.refusal(got)
+		return c.rejection(got)
 	}
 	if err := json.Unmarshal(got.body, into); err != nil {
 		return fmt.Errorf("unexpected response from %s: %w; check --http HOST:PORT", got.address, err)
@@ -120,7 +120,7 @@ func (c Client) ready(ctx context.Context, path string) error {
 	case got.code == http.StatusServiceUnavailable:
 		return fmt.Errorf("the node at %s is not ready: %s", got.address, bytes.TrimSpace(got.body))
 	case got.code != http.StatusOK:
-		return c.refusal(got)
+		return c.rejection(got)
 	}
 	return nil
 }
@@ -205,8 +205,8 @@ func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte)
 	return answer{address: address, code: response.StatusCode, status: response.Status, body: body}, nil
 }
 
-// refusal is what the listener says about a request that it does not grant.
-func (c Client) refusal(a answer) error {
+// rejection is what the listener says about a request that it does not grant.
+func (c Client) rejection(a answer) error {
 	var said view.Error
 	switch err := json.Unmarshal(a.body, &said); {
 	case err != nil || said.Error == "":

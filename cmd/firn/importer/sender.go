@@ -127,7 +127,7 @@ func (s *sender) decode(c *chunk, after int64) {
 			c.rejected = append(c.rejected, newRejectedRow(reader, row, err))
 			return nil
 		}
-		if err := s.topic.refuse(record, now); err != nil {
+		if err := s.topic.checkTopic(record, now); err != nil {
 			return fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err)
 		}
 		if record.Topic = s.topic.name; record.Timestamp.IsZero() {
@@ -148,7 +148,7 @@ func (s *sender) take(c *chunk) error {
 		s.at.Done = true
 		return s.commit()
 	}
-	if err := cmp.Or(c.err, s.topic.refuseSize(s.result.Bytes+s.pending+c.bytes)); err != nil {
+	if err := cmp.Or(c.err, s.topic.rejectSize(s.result.Bytes+s.pending+c.bytes)); err != nil {
 		return errors.Join(err, s.commit())
 	}
 	if err := s.setAside(c); err != nil {

@@ -62,8 +62,8 @@ func (j *job) prepareTopic(ctx context.Context, found survey) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(j.topic.refuse(&kgo.Record{Timestamp: found.oldest, Partition: found.partition}, time.Now()),
-		j.topic.refuseSize(found.bytes))
+	return cmp.Or(j.topic.checkTopic(&kgo.Record{Timestamp: found.oldest, Partition: found.partition}, time.Now()),
+		j.topic.rejectSize(found.bytes))
 }
 
 func (j *job) createTopic(client *cli.Session, found survey) error {
@@ -133,8 +133,8 @@ func hasOwnTime(record *kgo.Record) bool {
 	return !record.Timestamp.IsZero() && record.Timestamp.UnixMilli() != -1
 }
 
-// refuse tells why the import must stop at a record: the topic is wrong, not the row.
-func (t *target) refuse(record *kgo.Record, now time.Time) error {
+// checkTopic tells why the import must stop at a record: the topic is wrong, not the row.
+func (t *target) checkTopic(record *kgo.Record, now time.Time) error {
 	switch age := now.UnixMilli() - record.Timestamp.UnixMilli(); {
 	case record.Partition >= t.partitions:
 		return fmt.Errorf("partition %d does not exist: topic %s has %d; add partitions with `firn topic alter`, or "+
@@ -155,8 +155,8 @@ func (t *target) refuse(record *kgo.Record, now time.Time) error {
 	return nil
 }
 
-// refuseSize tells that so many bytes do not fit into the topic, however they are spread.
-func (t *target) refuseSize(bytes int64) error {
+// rejectSize tells that so many bytes do not fit into the topic, however they are spread.
+func (t *target) rejectSize(bytes int64) error {
 	if bytes/int64(max(t.partitions, 1)) <= t.retentionBytes {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-func TestF189ADumpOmitsTheSecretForSalts(t *testing.T) {
+func TestADumpOmitsTheSecretForSalts(t *testing.T) {
 	items := dumpedCheckpointObject("root", &checkpoint.Object{Root: &checkpoint.Root{
 		SingleBrokerConfigs: map[string]map[string]string{"+0": {"scram.salt.secret": "hush"}, "0": {"a": "shown"}},
 	}})

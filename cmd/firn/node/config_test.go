@@ -68,7 +68,7 @@ func TestConfigShowsEachValueWithItsOriginAndEffect(t *testing.T) {
 	}
 }
 
-// hasRow tells whether a line has exactly these words.
+// hasRow reports whether a line has exactly these words.
 func hasRow(out string, words []string) bool {
 	for line := range strings.Lines(out) {
 		if strings.Join(strings.Fields(line), " ") == strings.Join(words, " ") {

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn"
 )
 
-func TestF185DirectoriesThatAreOpenToAllGetAWarning(t *testing.T) {
+func TestDirectoriesThatAreOpenToAllGetAWarning(t *testing.T) {
 	root, err := os.MkdirTemp("/tmp", "firn-modes-") // the parents of t.TempDir are closed to others
 	if err != nil {
 		t.Fatal(err)

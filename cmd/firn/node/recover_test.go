@@ -31,11 +31,11 @@ Anything that the lost nodes did after 7:1042 may be lost: changes to topics, se
 records that they acknowledged without the surviving nodes, unless these are in the object store.
 After the start, check ` + "`firn undo list`" + ` and legal holds: an undo or a hold may have to be repeated.
 `
-	refused, executed, unsure := standing, standing, standing
+	rejected, executed, unsure := standing, standing, standing
 	unsure.Longest, unsure.Logs = 3, []firn.MetadataLog{
 		{Node: 4, Source: "/mnt/four", Position: "7:1040"}, {Node: 5, Reason: "it is not responding"},
 	}
-	refused.Refused = "another node's log ends at 8:1"
+	rejected.Refused = "another node's log ends at 8:1"
 	executed.Executed, executed.Found = true, []firn.FoundHistory{{Topic: "events", Partition: 4, Before: 900, End: 990}}
 	executed.Moved = []firn.MovedPartition{
 		{Topic: "events", Partition: 1, Broker: 3, Tiered: true}, {Topic: "local", Partition: 12, Broker: 4},
@@ -73,7 +73,7 @@ Unreadable, and skipped: x is corrupt
 ` + strings.Replace(unknown, "7:1042", outdated.CheckpointAt, 1) + `
 Node 3 is the only voter. Start it, then the other surviving nodes, then new ones.
 `},
-		{refused, voters + `
+		{rejected, voters + `
 Do not recover this node: another node's log ends at 8:1.
 `},
 		{executed, voters + `

@@ -53,8 +53,8 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	if err := r.writeRewinds(w); err != nil {
 		return err
 	}
-	for _, refused := range r.NotCommitted {
-		fmt.Fprintf(w, "Not committed: %s.\n", refused)
+	for _, rejected := range r.NotCommitted {
+		fmt.Fprintf(w, "Not committed: %s.\n", rejected)
 	}
 	if err := r.writeLoss(w); err != nil {
 		return err

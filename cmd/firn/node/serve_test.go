@@ -9,7 +9,7 @@ import (
 	"github.com/lmittmann/tint"
 )
 
-func TestF184TheColouredLogPassesNoEscapeSequencesOn(t *testing.T) {
+func TestTheColouredLogPassesNoEscapeSequencesOn(t *testing.T) {
 	var lines strings.Builder
 	logger := slog.New(tint.NewTextHandler(&lines, &tint.Options{ReplaceAttr: printableAttr}))
 	logger.Info("joined", "group", "a\x1b[2Jb", "err", errors.New("c \x1b[2Jd"))

@@ -28,7 +28,7 @@ func (d *delivery) awaitPromotion(ctx context.Context) {
 		if waiting {
 			reason = d.linkedReason(ctx)
 		}
-		before := d.refused.linked.Swap(reason)
+		before := d.rejected.linked.Swap(reason)
 		if reason == nil {
 			continue
 		}

@@ -201,7 +201,7 @@ func (p *produceRequest) defaults() (recordDefaults, error) {
 	return defaults, nil
 }
 
-// describesText tells whether a flag says how lines of text are cut.
+// describesText reports whether a flag says how lines of text are cut.
 func (p *produceRequest) describesText() bool {
 	return p.separator != "" || p.exact && p.delimiter != `\n`
 }

@@ -44,8 +44,8 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	limits := records.NewTopicLimits(int32(p.BatchBytes))
 	options = append(options, kgo.ProducerBatchMaxBytesFn(limits.ForBatch))
 	// --timeout alone ends the attempts: a replica may take longer to come back than any number of them.
-	refused := &refusals{}
-	options = append(options, kgo.RecordRetries(math.MaxInt), kgo.WithLogger(refused))
+	rejected := &rejections{}
+	options = append(options, kgo.RecordRetries(math.MaxInt), kgo.WithLogger(rejected))
 	client, release, err := brokers.ConnectBeyond(cmd.Context(), options...)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	}
 	release()
 
-	delivery := newDelivery(client, p, limits, refused)
+	delivery := newDelivery(client, p, limits, rejected)
 	delivery.report, delivery.notes = report, cmd.ErrOrStderr()
 	input.note = delivery.note
 	if !p.noProgress {
@@ -82,7 +82,7 @@ type delivery struct {
 	client   *cli.Session
 	request  *produceRequest
 	limits   *records.TopicLimits
-	refused  *refusals
+	rejected *rejections
 	stop     chan struct{} // closed at the first failure
 	number   int64         // of the record that was given to the client last
 	early    bool          // a timestamp that looks like seconds was noted; only the goroutine that reads uses it
@@ -97,10 +97,10 @@ type delivery struct {
 	stalled     *time.Timer // runs while anything is outstanding; each acknowledgement starts it anew
 }
 
-func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, refused *refusals,
+func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, rejected *rejections,
 ) *delivery {
-	d := &delivery{client: client, request: request, limits: limits, refused: refused, stop: make(chan struct{})}
-	d.stalled = time.AfterFunc(request.Timeout, func() { client.Cancel(refused.stalled(request.Timeout)) })
+	d := &delivery{client: client, request: request, limits: limits, rejected: rejected, stop: make(chan struct{})}
+	d.stalled = time.AfterFunc(request.Timeout, func() { client.Cancel(rejected.stalled(request.Timeout)) })
 	d.stalled.Stop()
 	return d
 }

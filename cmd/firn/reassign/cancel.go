@@ -111,12 +111,12 @@ func (c *Client) cancelMoves(choice cli.PartitionChoice, result *cancelled) erro
 	for _, move := range chosen {
 		back = append(back, balance.Move{Partition: move.Partition})
 	}
-	refused, err := c.reassign(back)
+	rejected, err := c.reassign(back)
 	if err != nil {
 		return err
 	}
 	for _, move := range chosen {
-		switch why := refused[move.Partition]; {
+		switch why := rejected[move.Partition]; {
 		case why == nil:
 			result.Moves = append(result.Moves, reportMove(move))
 		case !errors.Is(why, kerr.NoReassignmentInProgress): // else it has just ended

@@ -179,7 +179,7 @@ func (c *Client) underWay() (moves, error) {
 }
 
 // reassign begins moves, or cancels those whose To is nil. It returns why the cluster has refused some.
-func (c *Client) reassign(wanted []balance.Move) (refused map[kafka.TopicPartition]error, err error) {
+func (c *Client) reassign(wanted []balance.Move) (rejected map[kafka.TopicPartition]error, err error) {
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	byTopic := map[string][]kmsg.AlterPartitionAssignmentsRequestTopicPartition{}
 	for _, move := range wanted {
@@ -193,14 +193,14 @@ func (c *Client) reassign(wanted []balance.Move) (refused map[kafka.TopicPartiti
 			kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic, Partitions: byTopic[topic]})
 	}
 	_, err = ask(c, request, func(r *kmsg.AlterPartitionAssignmentsResponse) error {
-		refused = map[kafka.TopicPartition]error{}
+		rejected = map[kafka.TopicPartition]error{}
 		for _, topic := range r.Topics {
 			for _, p := range topic.Partitions {
 				switch err := cli.AnswerError(p.ErrorCode, p.ErrorMessage); {
 				case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, kerr.NotController):
 					return err
 				case err != nil:
-					refused[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = err
+					rejected[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = err
 				}
 			}
 		}
@@ -209,7 +209,7 @@ func (c *Client) reassign(wanted []balance.Move) (refused map[kafka.TopicPartiti
 	if err != nil {
 		return nil, fmt.Errorf("reassign partitions: %w", err)
 	}
-	return refused, nil
+	return rejected, nil
 }
 
 // elect has partitions led by their first replicas, as far as these are in sync. It tells how many got another leader.

@@ -32,7 +32,7 @@ func (c *Client) Execute(work *Work, flags *Flags, again func(*Survey) (*Work, e
 	elect := slices.Concat(work.elect, partitionsOf(m.done))
 	m.waiting, m.done = work.moves, nil
 	err := m.run(func(moves) bool { return true })
-	outcome := Work{survey: work.survey, moves: m.done, stuck: slices.Concat(work.stuck, m.refused)}
+	outcome := Work{survey: work.survey, moves: m.done, stuck: slices.Concat(work.stuck, m.rejected)}
 	if err == nil {
 		var failed []Failure
 		outcome.dirs, failed, err = c.moveDirectories(work.dirs)
@@ -78,11 +78,11 @@ type mover struct {
 	owner string
 	noted bool // the cluster's note is this command's, unless somebody has taken it
 
-	waiting []balance.Move
-	active  moves
-	done    []balance.Move
-	refused []Failure
-	astray  time.Time // since when an active move is neither under way nor done; zero: none is
+	waiting  []balance.Move
+	active   moves
+	done     []balance.Move
+	rejected []Failure
+	astray   time.Time // since when an active move is neither under way nor done; zero: none is
 }
 
 var errTakenOver = errors.New("the reassignments were cancelled, or taken over by another command: see `firn " +
@@ -202,25 +202,25 @@ func (m *mover) advance(changed bool) error {
 	if !m.astray.IsZero() {
 		next, rest = nil, m.waiting
 	}
-	wish := throttle.Wish{Owner: m.owner, Rate: m.flags.Rate(), Moves: slices.Concat(m.active.sorted(), next)}
-	if !changed && len(next) == 0 && m.noted == (len(wish.Moves) > 0) {
+	spec := throttle.Spec{Owner: m.owner, Rate: m.flags.Rate(), Moves: slices.Concat(m.active.sorted(), next)}
+	if !changed && len(next) == 0 && m.noted == (len(spec.Moves) > 0) {
 		return nil
 	}
 	m.noted = true // also if the edits are broken off
-	if err := m.throttle(cluster, wish); err != nil {
+	if err := m.throttle(cluster, spec); err != nil {
 		return err
 	}
-	if m.noted = len(wish.Moves) > 0; len(next) == 0 {
+	if m.noted = len(spec.Moves) > 0; len(next) == 0 {
 		return nil
 	}
-	refused, err := m.reassign(next)
+	rejected, err := m.reassign(next)
 	if err != nil {
 		return err
 	}
 	m.waiting = rest
 	for _, move := range next {
-		if why := refused[move.Partition]; why != nil {
-			m.refused = append(m.refused, failure(move.Partition, fmt.Errorf("reassign %s: %w", move.Partition, why)))
+		if why := rejected[move.Partition]; why != nil {
+			m.rejected = append(m.rejected, failure(move.Partition, fmt.Errorf("reassign %s: %w", move.Partition, why)))
 		} else {
 			m.active[move.Partition] = move
 		}

@@ -120,7 +120,7 @@ func (r *request) work(s *Survey) (*Work, error) {
 	goal := balance.Goal{
 		Topics: r.topics, Replicas: r.replicas, Even: true, Tolerance: balance.DefaultTolerance, SlackBytes: slackBytes,
 	}
-	return Plan(s, Wish{Goal: goal, Partial: r.Partial, Roles: func(b Broker) balance.Role {
+	return Plan(s, Spec{Goal: goal, Partial: r.Partial, Roles: func(b Broker) balance.Role {
 		switch {
 		case b.Cordoned, len(r.to) > 0 && !slices.Contains(r.to, int32(b.ID)):
 			return balance.Leaving

@@ -99,15 +99,15 @@ func checkAltered(r *kmsg.IncrementalAlterConfigsResponse) error {
 }
 
 // throttle replaces the throttle that is noted in the settings of the cluster by a wished one.
-func (c *Client) throttle(cluster map[string]string, wish throttle.Wish) (err error) {
+func (c *Client) throttle(cluster map[string]string, spec throttle.Spec) (err error) {
 	now := throttle.Settings{Cluster: cluster}
-	topics := slices.AppendSeq(topicsOf(wish.Moves), maps.Keys(throttle.Read(cluster).Topics))
+	topics := slices.AppendSeq(topicsOf(spec.Moves), maps.Keys(throttle.Read(cluster).Topics))
 	if slices.Sort(topics); len(topics) > 0 {
 		if now.Topics, err = c.describe(slices.Compact(topics)...); err != nil {
 			return err
 		}
 	}
-	return c.alter(throttle.Edits(now, wish)...)
+	return c.alter(throttle.Edits(now, spec)...)
 }
 
 // narrow has the noted throttle cover only what is still under way, under an owner. It tells how many moves these are.
@@ -121,8 +121,8 @@ func (c *Client) narrow(owner string) (left int, err error) {
 		return 0, err
 	}
 	note := throttle.Read(cluster)
-	wish := throttle.Wish{Owner: owner, Rate: note.Rate, Moves: moving.noted(note).sorted()}
-	return len(wish.Moves), c.throttle(cluster, wish)
+	spec := throttle.Spec{Owner: owner, Rate: note.Rate, Moves: moving.noted(note).sorted()}
+	return len(spec.Moves), c.throttle(cluster, spec)
 }
 
 // noted are those of the moves that a note has.

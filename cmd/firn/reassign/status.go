@@ -117,7 +117,7 @@ func (c *Client) tidy() (left throttle.Note, cleaned bool, err error) {
 		if _, err := c.elect(note.Partitions()); err != nil {
 			return note, false, err
 		}
-		if err := c.throttle(cluster, throttle.Wish{}); err != nil {
+		if err := c.throttle(cluster, throttle.Spec{}); err != nil {
 			return note, false, err
 		}
 		return throttle.Note{}, true, nil

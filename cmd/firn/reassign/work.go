@@ -24,11 +24,11 @@ type Work struct {
 	stuck []Failure
 }
 
-// Empty tells whether nothing has to move, and nothing is on its way.
+// Empty reports whether nothing has to move, and nothing is on its way.
 func (w *Work) Empty() bool { return len(w.moves)+len(w.dirs)+len(w.stuck)+len(w.survey.moving) == 0 }
 
-// Wish is what a plan is made for.
-type Wish struct {
+// Spec is what a plan is made for.
+type Spec struct {
 	balance.Goal
 	// Roles gives a broker the role that it has in the plan.
 	Roles func(Broker) balance.Role
@@ -37,23 +37,23 @@ type Wish struct {
 }
 
 // Plan plans for a cluster that has been weighed.
-func Plan(s *Survey, wish Wish) (*Work, error) {
+func Plan(s *Survey, spec Spec) (*Work, error) {
 	chosen := map[string]bool{}
-	for _, topic := range wish.Topics {
+	for _, topic := range spec.Topics {
 		if chosen[topic] = true; s.partition(kafka.TopicPartition{Topic: topic}) == nil {
 			return nil, noTopic(topic)
 		}
 	}
 	cluster := balance.Cluster{Partitions: s.Partitions}
 	for _, b := range s.Registered {
-		cluster.Brokers = append(cluster.Brokers, balance.Broker{ID: b.ID, Rack: b.Rack, Role: wish.Roles(b)})
+		cluster.Brokers = append(cluster.Brokers, balance.Broker{ID: b.ID, Rack: b.Rack, Role: spec.Roles(b)})
 	}
-	plan := balance.Make(cluster, wish.Goal)
+	plan := balance.Make(cluster, spec.Goal)
 	work := &Work{survey: s, moves: plan.Moves}
 	for _, stuck := range plan.Stuck {
 		work.stuck = append(work.stuck, failure(stuck.Partition, s.why(stuck)))
 	}
-	if len(work.stuck) > 0 && !wish.Partial {
+	if len(work.stuck) > 0 && !spec.Partial {
 		return nil, fmt.Errorf("%s cannot be reassigned, so nothing was changed (--partial reassigns the others): %w",
 			cli.Counted(len(work.stuck), "partition"), work.stuck[0].err)
 	}
@@ -61,7 +61,7 @@ func Plan(s *Survey, wish Wish) (*Work, error) {
 		work.elect = append(work.elect, move.Partition)
 	}
 	for _, p := range s.Partitions { // an earlier command may not have got to them
-		if wish.Even && (len(chosen) == 0 || chosen[p.ID.Topic]) && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+		if spec.Even && (len(chosen) == 0 || chosen[p.ID.Topic]) && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
 			work.elect = append(work.elect, p.ID)
 		}
 	}

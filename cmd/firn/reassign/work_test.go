@@ -19,7 +19,7 @@ func TestAPlanSkipsAPartitionWithoutReplicas(t *testing.T) {
 		},
 	}
 	open := func(Broker) balance.Role { return balance.Open }
-	work, err := Plan(survey, Wish{Goal: balance.Goal{Even: true}, Roles: open})
+	work, err := Plan(survey, Spec{Goal: balance.Goal{Even: true}, Roles: open})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func warnOfCompaction(client *cli.Session, names []string, changes []kadm.AlterC
 	if err != nil {
 		return
 	}
-	borders := cli.ListStartsAndEnds(client, names)
+	bounds := cli.ListStartsAndEnds(client, names)
 	for _, topic := range described {
 		compacted := slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool {
 			return c.Key == cleanupPolicy && slices.Contains(splitList(c.MaybeValue()), "compact")
@@ -36,17 +36,17 @@ func warnOfCompaction(client *cli.Session, names []string, changes []kadm.AlterC
 		if topic.Err != nil || compacted {
 			continue
 		}
-		if warning := compactionWarning(client, topic.Name, borders); warning != "" {
+		if warning := compactionWarning(client, topic.Name, bounds); warning != "" {
 			fmt.Fprintf(w, "firn: topic %s: %s\n", topic.Name, warning)
 		}
 	}
 }
 
 // compactionWarning looks at the oldest and the newest records; it is empty if the topic is.
-func compactionWarning(client *cli.Session, topic string, borders cli.TopicOffsets) string {
+func compactionWarning(client *cli.Session, topic string, bounds cli.TopicOffsets) string {
 	warning, sampled := "", 0
-	for partition := range borders.Start[topic] {
-		start, end := borders.Start.Of(topic, partition), borders.End.Of(topic, partition)
+	for partition := range bounds.Start[topic] {
+		start, end := bounds.Start.Of(topic, partition), bounds.End.Of(topic, partition)
 		if start == nil || end == nil || *start >= *end {
 			continue
 		}

@@ -197,7 +197,7 @@ func describeConfigs(configs []kadm.Config) []configDescription {
 	return described
 }
 
-// compacted tells whether the topic's cleanup policy asks for compaction.
+// compacted reports whether the topic's cleanup policy asks for compaction.
 func (t *topicDescription) compacted() bool {
 	for _, config := range t.Configs {
 		if config.Name == "cleanup.policy" && config.Value != nil {
@@ -239,7 +239,7 @@ func (t *topicDescription) syncNotes() (notes []string) {
 // firnSetting is a broker setting that only firn has.
 const firnSetting = "firn.log.flush.policy"
 
-// isFirn tells whether the cluster is firn's: its brokers describe a setting that Kafka does not know.
+// isFirn reports whether the cluster is firn's: its brokers describe a setting that Kafka does not know.
 func isFirn(brokers *brokerStates) bool {
 	_, known := brokerSetting(brokers, firnSetting)
 	return known

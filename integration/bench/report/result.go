@@ -203,7 +203,7 @@ func mean(numbers []float64) float64 {
 	return total / float64(len(numbers))
 }
 
-// Steady tells whether the last three of some numbers agree within a share of their mean.
+// Steady reports whether the last three of some numbers agree within a share of their mean.
 func Steady(numbers []float64, within float64) bool {
 	const last = 3
 	if len(numbers) < last {

@@ -56,9 +56,9 @@ func run(watch bool) error {
 			return api.OnEndResult{}, save(*result)
 		})
 	}}}
-	builds, refused := api.Context(options)
-	if refused != nil {
-		return refused
+	builds, rejected := api.Context(options)
+	if rejected != nil {
+		return rejected
 	}
 	if err := builds.Watch(api.WatchOptions{}); err != nil {
 		return err

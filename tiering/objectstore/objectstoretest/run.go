@@ -34,7 +34,7 @@ func Run(t *testing.T, newBucket NewBucket) {
 		{"a second put replaces the object, longer or shorter", overwrites},
 		{"ranges are exact, also at the end and past it", ranges},
 		{"a missing object is ErrNotFound and nothing else", missing},
-		{"keys and sizes that some store refuses are refused by all", refusals},
+		{"keys and sizes that some store refuses are refused by all", rejections},
 		{"a wrong checksum is refused and stores nothing", wrongChecksum},
 		{"a body that ends early stores nothing", shortBody},
 		{"a listing is in the byte order of whole keys", listOrder},
@@ -150,7 +150,7 @@ func missing(t *testing.T, bucket objectstore.Bucket) {
 	wantList(t, bucket, "exists/object/below", "")
 }
 
-func refusals(t *testing.T, bucket objectstore.Bucket) {
+func rejections(t *testing.T, bucket objectstore.Bucket) {
 	long := strings.Repeat("x", 256)
 	keys := []string{"", "/a", "a/", "a//b", ".", "..", "a/./b", "a/../b", ".hidden", "a\x00b", "a\nb", "ä", long,
 		"a/" + long, strings.Repeat("12345678/", 120) + "x"}

@@ -118,7 +118,7 @@ func (l *ledger) take(fetches kgo.Fetches, now time.Time) {
 	}
 }
 
-// complete tells whether all that was acknowledged has been received.
+// complete reports whether all that was acknowledged has been received.
 func (l *ledger) complete() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,7 +128,7 @@ func (l *ledger) complete() bool {
 // numbers is a set of small numbers from 0 on.
 type numbers []uint64
 
-// add tells whether the number is new.
+// add reports whether the number is new.
 func (n *numbers) add(number int64) bool {
 	word, bit := number/64, uint64(1)<<(number%64)
 	for int64(len(*n)) <= word {

@@ -113,7 +113,7 @@ func load(clients ...*kgo.Client) Load {
 	return Load{Clients: clients, Topic: topic, Values: [][]byte{make([]byte, 100), make([]byte, 100)}, Timeout: 30 * time.Second}
 }
 
-// about tells whether a histogram's value, which has three digits, is so long.
+// about reports whether a histogram's value, which has three digits, is so long.
 func about(got, want time.Duration) bool { return got >= want*998/1000 && got <= want*1002/1000 }
 
 func TestRecordsAreSentWhenTheyAreDueByWhicheverClient(t *testing.T) {

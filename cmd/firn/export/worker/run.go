@@ -38,7 +38,7 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 	if loaded := r.destination.Loaded(); loaded != nil && !export.IsOwn(loaded) && len(loaded.Snapshots) > 0 {
 		return errForeign
 	}
-	listed, err := records.ListBorders(ctx, r.source.Brokers.Client, records.OffsetRange{}, kgo.ReadCommitted(),
+	listed, err := records.ListBounds(ctx, r.source.Brokers.Client, records.OffsetRange{}, kgo.ReadCommitted(),
 		[]string{request.Topic})
 	if err != nil {
 		return err

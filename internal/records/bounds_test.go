@@ -20,14 +20,14 @@ func TestAPartitionThatDoesNotAnswerIsAnError(t *testing.T) {
 		{"no offset", kadm.ListedOffsets{"t": {0: {Offset: -1}}}, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := (ListedBorders{LogStart: good, End: test.end}).Of(t.Context(), "t", 0)
+			_, err := (ListedBounds{LogStart: good, End: test.end}).Of(t.Context(), "t", 0)
 			if err == nil || test.want != nil && !errors.Is(err, test.want) {
 				t.Errorf("error %v, want %v", err, test.want)
 			}
 		})
 	}
-	if borders, err := (ListedBorders{LogStart: good, End: good, ToTime: good}).Of(t.Context(), "t", 0); err != nil ||
-		borders != (PartitionBorders{LogStart: 1, End: 1, ToTime: 1}) {
-		t.Errorf("%+v, error %v", borders, err)
+	if bounds, err := (ListedBounds{LogStart: good, End: good, ToTime: good}).Of(t.Context(), "t", 0); err != nil ||
+		bounds != (PartitionBounds{LogStart: 1, End: 1, ToTime: 1}) {
+		t.Errorf("%+v, error %v", bounds, err)
 	}
 }

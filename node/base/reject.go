@@ -35,9 +35,9 @@ func (o Options) alone() (config.Config, error) {
 	return o.Config, err
 }
 
-// refuse keeps a node from beginning where it must not.
-func (o Options) refuse() error {
-	if err := o.refuseKafkaData(); err != nil || o.Restoring {
+// reject keeps a node from beginning where it must not.
+func (o Options) reject() error {
+	if err := o.rejectKafkaData(); err != nil || o.Restoring {
 		return err
 	}
 	mark, err := ReadRestoreMark(o.FS, o.Config.MetadataDir)
@@ -47,9 +47,9 @@ func (o Options) refuse() error {
 	return mark.Interrupted(o.Config.MetadataDir)
 }
 
-// refuseKafkaData stops the start before anything is written to a directory of Apache Kafka. A directory that cannot be
+// rejectKafkaData stops the start before anything is written to a directory of Apache Kafka. A directory that cannot be
 // read is reported when it is opened.
-func (o Options) refuseKafkaData() error {
+func (o Options) rejectKafkaData() error {
 	isKafkas := func(dir string) bool {
 		return slices.ContainsFunc([]string{"__cluster_metadata-0", "recovery-point-offset-checkpoint"},
 			func(name string) bool {

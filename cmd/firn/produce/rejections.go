@@ -13,23 +13,23 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// refusals keeps why the cluster has last turned records away that are sent again. It is the client's logger, since kgo
-// tells nobody else of an error as long as it retries.
-type refusals struct {
-	last   atomic.Pointer[refusal]
+// rejections keeps why the cluster has last turned records away that are sent again. It is the client's logger, since
+// kgo tells nobody else of an error as long as it retries.
+type rejections struct {
+	last   atomic.Pointer[rejection]
 	linked atomic.Pointer[string] // set while a topic waits for its promotion
 }
 
-type refusal struct {
+type rejection struct {
 	code *kerr.Error
 	at   time.Time
 }
 
 // Level implements kgo.Logger.
-func (*refusals) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+func (*rejections) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 
 // Log implements kgo.Logger. It reads the lines about an answer to Produce, and about a partition that has no leader.
-func (r *refusals) Log(_ kgo.LogLevel, message string, values ...any) {
+func (r *rejections) Log(_ kgo.LogLevel, message string, values ...any) {
 	if !strings.HasPrefix(message, "produce") {
 		return
 	}
@@ -42,7 +42,7 @@ func (r *refusals) Log(_ kgo.LogLevel, message string, values ...any) {
 			code = retriedFor(value)
 		}
 		if code != nil {
-			r.last.Store(&refusal{code: code, at: time.Now()})
+			r.last.Store(&rejection{code: code, at: time.Now()})
 		}
 	}
 }
@@ -62,7 +62,7 @@ func retriedFor(account string) *kerr.Error {
 }
 
 // stalled is the error of a command that has waited so long for an acknowledgement.
-func (r *refusals) stalled(waited time.Duration) error {
+func (r *rejections) stalled(waited time.Duration) error {
 	nothing := fmt.Sprintf("the cluster has acknowledged nothing for %v", waited)
 	if reason := r.linked.Load(); reason != nil {
 		return fmt.Errorf("%s (--timeout): %s", nothing, *reason)

@@ -10,37 +10,37 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 )
 
-// refused answers that nothing of a request was done. Where the API has no way to say so, the connection ends.
-func refused(req *wire.Request, request kmsg.Request, err error) wire.Reply {
-	body := refusal(request, err)
+// rejected answers that nothing of a request was done. Where the API has no way to say so, the connection ends.
+func rejected(req *wire.Request, request kmsg.Request, err error) wire.Reply {
+	body := rejection(request, err)
 	if body == nil {
 		return wire.Reply{Close: err}
 	}
 	return now(req, body)
 }
 
-// refusal puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
-func refusal(request kmsg.Request, err error) kmsg.Response {
-	if response := refuseEntries(request, err); response != nil {
+// rejection puts the error of a whole request where the API has room for it, as Kafka does; nil if it knows of none.
+func rejection(request kmsg.Request, err error) kmsg.Response {
+	if response := entryRejections(request, err); response != nil {
 		return response
 	}
-	return refuseWhole(request, err)
+	return wholeRejection(request, err)
 }
 
-// refuseEntries is refusal for the APIs that have an error for each entry.
-func refuseEntries(request kmsg.Request, err error) kmsg.Response {
-	for _, refuse := range [...]func(kmsg.Request, error) kmsg.Response{
-		refuseResources, refusePartitions, refuseAccess, refuseShareGroups,
+// entryRejections is refusal for the APIs that have an error for each entry.
+func entryRejections(request kmsg.Request, err error) kmsg.Response {
+	for _, reject := range [...]func(kmsg.Request, error) kmsg.Response{
+		rejectResources, rejectPartitions, rejectAccess, rejectShareGroups,
 	} {
-		if response := refuse(request, err); response != nil {
+		if response := reject(request, err); response != nil {
 			return response
 		}
 	}
 	return nil
 }
 
-// refuseWhole is refusal for the APIs that have one error for the request.
-func refuseWhole(request kmsg.Request, err error) kmsg.Response {
+// wholeRejection is refusal for the APIs that have one error for the request.
+func wholeRejection(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	response := request.ResponseKind()
 	fields := reflect.ValueOf(response).Elem() // kmsg has no interface for them, but names them alike
@@ -55,8 +55,8 @@ func refuseWhole(request kmsg.Request, err error) kmsg.Response {
 	return response
 }
 
-// refuseResources is refusal for the APIs that answer for each topic, broker or group.
-func refuseResources(request kmsg.Request, err error) kmsg.Response {
+// rejectResources is refusal for the APIs that answer for each topic, broker or group.
+func rejectResources(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
 	case *kmsg.CreateTopicsRequest:
@@ -82,7 +82,7 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 		}
 		return response
 	case *kmsg.StreamsGroupDescribeRequest:
-		return refuseStreamsGroups(request, err)
+		return rejectStreamsGroups(request, err)
 	case *kmsg.DescribeConfigsRequest:
 		response := kmsg.NewPtrDescribeConfigsResponse()
 		for i := range request.Resources {
@@ -114,8 +114,8 @@ func refuseResources(request kmsg.Request, err error) kmsg.Response {
 	return nil
 }
 
-// refusePartitions is refusal for the APIs that answer for each partition.
-func refusePartitions(request kmsg.Request, err error) kmsg.Response {
+// rejectPartitions is refusal for the APIs that answer for each partition.
+func rejectPartitions(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
 	case *kmsg.ElectLeadersRequest:
@@ -164,8 +164,8 @@ func refusePartitions(request kmsg.Request, err error) kmsg.Response {
 	return nil
 }
 
-// refuseAccess is refusal for the APIs that answer for each ACL, quota or user.
-func refuseAccess(request kmsg.Request, err error) kmsg.Response {
+// rejectAccess is refusal for the APIs that answer for each ACL, quota or user.
+func rejectAccess(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
 	case *kmsg.CreateACLsRequest:

@@ -19,15 +19,15 @@ var errFound = errors.New("found")
 
 // FindBefore1970 corrects the offsets of times before 1970. Neither the protocol nor the indexes in a bucket know such
 // times, so both were asked for the first record of 1970 or later. The records before that one have to be read.
-func (r OffsetRange) FindBefore1970(borders *PartitionBorders, scan Scan) error {
+func (r OffsetRange) FindBefore1970(bounds *PartitionBounds, scan Scan) error {
 	for _, side := range []struct {
-		Border
+		Bound
 		offset *int64
-	}{{r.From, &borders.FromTime}, {r.To, &borders.ToTime}} {
+	}{{r.From, &bounds.FromTime}, {r.To, &bounds.ToTime}} {
 		if side.Kind != AtTimestamp || side.Value >= 0 {
 			continue
 		}
-		err := scan(borders.LogStart, *side.offset, func(records []*kgo.Record) error {
+		err := scan(bounds.LogStart, *side.offset, func(records []*kgo.Record) error {
 			for _, record := range records {
 				if record.Offset < *side.offset && record.Timestamp.UnixMilli() >= side.Value {
 					*side.offset = record.Offset
@@ -43,8 +43,8 @@ func (r OffsetRange) FindBefore1970(borders *PartitionBorders, scan Scan) error 
 	return nil
 }
 
-// ListedBorders are the brokers' answers that PartitionBorders are made of.
-type ListedBorders struct {
+// ListedBounds are the brokers' answers that PartitionBounds are made of.
+type ListedBounds struct {
 	LogStart, End    kadm.ListedOffsets
 	FromTime, ToTime kadm.ListedOffsets // of the range's times, where it has any
 
@@ -54,11 +54,11 @@ type ListedBorders struct {
 }
 
 // Missing is why some partitions have no answer; nil if all have one.
-func (l ListedBorders) Missing() error { return l.missing }
+func (l ListedBounds) Missing() error { return l.missing }
 
 // partial accepts answers in which only some partitions are missing: nobody may ask for these. It gives the reason if
 // there are no answers at all.
-func (l *ListedBorders) partial(err error) error {
+func (l *ListedBounds) partial(err error) error {
 	var several *kadm.ShardErrors
 	if !errors.As(err, &several) || len(several.Errs) == 0 {
 		return err
@@ -74,12 +74,12 @@ func (l *ListedBorders) partial(err error) error {
 // default.api.timeout.ms of Kafka's Java client.
 const timeLookUpMillis = 60_000
 
-// ListBorders asks the brokers for what a range is resolved with. To a reader of committed records a partition ends at
+// ListBounds asks the brokers for what a range is resolved with. To a reader of committed records a partition ends at
 // its last stable offset.
-func ListBorders(ctx context.Context, client *kgo.Client, offsets OffsetRange, isolation kgo.IsolationLevel,
+func ListBounds(ctx context.Context, client *kgo.Client, offsets OffsetRange, isolation kgo.IsolationLevel,
 	topics []string,
-) (ListedBorders, error) {
-	borders := ListedBorders{client: client, offsets: offsets}
+) (ListedBounds, error) {
+	bounds := ListedBounds{client: client, offsets: offsets}
 	admin := kadm.NewClient(client)
 	var err error
 	// The ends come first: what arrives while the others are asked for is not part of the request.
@@ -87,40 +87,40 @@ func ListBorders(ctx context.Context, client *kgo.Client, offsets OffsetRange, i
 	if isolation == kgo.ReadCommitted() {
 		listEnd = admin.ListCommittedOffsets
 	}
-	borders.End, err = listEnd(ctx, topics...)
-	if err = borders.partial(err); err != nil {
-		return borders, fmt.Errorf("list end offsets: %w", err)
+	bounds.End, err = listEnd(ctx, topics...)
+	if err = bounds.partial(err); err != nil {
+		return bounds, fmt.Errorf("list end offsets: %w", err)
 	}
-	borders.LogStart, err = admin.ListStartOffsets(ctx, topics...)
-	if err = borders.partial(err); err != nil {
-		return borders, fmt.Errorf("list start offsets: %w", err)
+	bounds.LogStart, err = admin.ListStartOffsets(ctx, topics...)
+	if err = bounds.partial(err); err != nil {
+		return bounds, fmt.Errorf("list start offsets: %w", err)
 	}
 	for _, side := range []struct {
-		Border
+		Bound
 		listed *kadm.ListedOffsets
-	}{{offsets.From, &borders.FromTime}, {offsets.To, &borders.ToTime}} {
+	}{{offsets.From, &bounds.FromTime}, {offsets.To, &bounds.ToTime}} {
 		if side.Kind != AtTimestamp {
 			continue
 		}
 		admin.SetTimeoutMillis(timeLookUpMillis)
 		*side.listed, err = admin.ListOffsetsAfterMilli(ctx, max(side.Value, 0), topics...)
-		if err = borders.partial(err); err != nil {
-			return borders, fmt.Errorf("list offsets by timestamp: %w", err)
+		if err = bounds.partial(err); err != nil {
+			return bounds, fmt.Errorf("list offsets by timestamp: %w", err)
 		}
 	}
-	return borders, nil
+	return bounds, nil
 }
 
-// Of gathers one partition's borders. A partition that did not answer is an error, since leaving it out would look like
+// Of gathers one partition's bounds. A partition that did not answer is an error, since leaving it out would look like
 // a partition without records.
-func (l ListedBorders) Of(ctx context.Context, topic string, partition int32) (PartitionBorders, error) {
-	var borders PartitionBorders
+func (l ListedBounds) Of(ctx context.Context, topic string, partition int32) (PartitionBounds, error) {
+	var bounds PartitionBounds
 	for _, side := range []struct {
 		listed kadm.ListedOffsets
 		into   *int64
 	}{
-		{l.LogStart, &borders.LogStart}, {l.End, &borders.End},
-		{l.FromTime, &borders.FromTime}, {l.ToTime, &borders.ToTime},
+		{l.LogStart, &bounds.LogStart}, {l.End, &bounds.End},
+		{l.FromTime, &bounds.FromTime}, {l.ToTime, &bounds.ToTime},
 	} {
 		if side.listed == nil {
 			continue
@@ -128,22 +128,22 @@ func (l ListedBorders) Of(ctx context.Context, topic string, partition int32) (P
 		offset, ok := side.listed.Lookup(topic, partition)
 		switch {
 		case !ok:
-			return borders, fmt.Errorf("offsets of %s partition %d: %w", topic, partition, cmp.Or(l.missing, ErrNoAnswer))
+			return bounds, fmt.Errorf("offsets of %s partition %d: %w", topic, partition, cmp.Or(l.missing, ErrNoAnswer))
 		case offset.Err != nil:
-			return borders, fmt.Errorf("offsets of %s partition %d: %w", topic, partition, offset.Err)
+			return bounds, fmt.Errorf("offsets of %s partition %d: %w", topic, partition, offset.Err)
 		case offset.Offset < 0: // to kgo, a start of −1 would mean the end
-			return borders, fmt.Errorf("offsets of %s partition %d: the broker returned %d", topic, partition, offset.Offset)
+			return bounds, fmt.Errorf("offsets of %s partition %d: the broker returned %d", topic, partition, offset.Offset)
 		}
 		*side.into = offset.Offset
 	}
-	if err := l.offsets.FindBefore1970(&borders, l.scan(ctx, topic, partition)); err != nil {
-		return borders, fmt.Errorf("look up a timestamp before 1970 in %s partition %d: %w", topic, partition, err)
+	if err := l.offsets.FindBefore1970(&bounds, l.scan(ctx, topic, partition)); err != nil {
+		return bounds, fmt.Errorf("look up a timestamp before 1970 in %s partition %d: %w", topic, partition, err)
 	}
-	return borders, nil
+	return bounds, nil
 }
 
 // scan reads a partition from its leader.
-func (l ListedBorders) scan(ctx context.Context, topic string, partition int32) Scan {
+func (l ListedBounds) scan(ctx context.Context, topic string, partition int32) Scan {
 	return func(from, to int64, visit func([]*kgo.Record) error) error {
 		for from < to {
 			fetched, next, err := FetchOnce(ctx, l.client, topic, partition, from, kgo.ReadUncommitted())

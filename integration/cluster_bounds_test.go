@@ -24,10 +24,10 @@ func TestPartitionsOfOtherBrokersHaveTheirBorders(t *testing.T) {
 		c.sleep(20 * time.Second)
 		client := c.clientOf(c.controller())
 		defer client.Close()
-		borders := try(records.ListBorders(c.context(), client, records.OffsetRange{}, kgo.ReadUncommitted(),
+		bounds := try(records.ListBounds(c.context(), client, records.OffsetRange{}, kgo.ReadUncommitted(),
 			[]string{"events"})).orFail(t)
 		for partition := range int32(3) {
-			_, err := borders.Of(c.context(), "events", partition)
+			_, err := bounds.Of(c.context(), "events", partition)
 			if partition != lost && err != nil || partition == lost && !errors.Is(err, kerr.LeaderNotAvailable) {
 				t.Errorf("partition %d, where %d is lost: %v", partition, lost, err)
 			}

@@ -41,7 +41,7 @@ func TestOnlyAReplicaThatNobodyCountsOnBeginsAnew(t *testing.T) {
 	}
 }
 
-// Had the leader's wish come true, the move would end on the empty log, and its source would be deleted.
+// Had the leader's ISR change come true, the move would end on the empty log, and its source would be deleted.
 func TestTheLostLogOfAnAddedReplicaBeginsAnewOnceTheBrokerIsRegistered(t *testing.T) {
 	store := &mapStore{keys: map[string][]byte{}}
 	before := onDiskWith(t, Options{BrokerID: 1}, store)

@@ -92,14 +92,14 @@ func (m *Manager) reportStillUnserved() {
 	}
 }
 
-// isReplaceable tells whether a damaged log may begin anew: another broker leads, and nobody counts on what this one
+// isReplaceable reports whether a damaged log may begin anew: another broker leads, and nobody counts on what this one
 // has.
 func (m *Manager) isReplaceable(spec *image.Partition) bool {
 	own := m.options.BrokerID
 	return spec.Leader != kafka.NoBroker && spec.Leader != own && !spec.CountsOn(own)
 }
 
-// openAgain puts partitions in the place of those without a sound log, where that can be had now, and tells whether
+// openAgain puts partitions in the place of those without a sound log, where that can be had now, and reports whether
 // there were such and whether some are left.
 func (m *Manager) openAgain() (served, left bool) {
 	m.applying <- struct{}{}

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// inOnePlace tells whether one thing that fails can take all of some replicas: a broker, or the rack that they share.
+// inOnePlace reports whether one thing that fails can take all of some replicas: a broker, or the rack that they share.
 func inOnePlace(img *image.Image, replicas []kafka.BrokerID) bool {
 	places := map[string]bool{}
 	for _, id := range replicas {
@@ -40,7 +40,7 @@ func (p *Partition) flushByPlaces(spec *image.Partition) {
 	}
 }
 
-// waitsForDisk tells whether a replica's disk is waited for. Who follows is another place, or adds nothing to that of
+// waitsForDisk reports whether a replica's disk is waited for. Who follows is another place, or adds nothing to that of
 // its leader. Replicas that go at either end of a move delete their logs at once: the others must do without them by
 // then.
 func waitsForDisk(img *image.Image, spec *image.Partition, own kafka.BrokerID) bool {
@@ -84,10 +84,10 @@ func (m *Manager) narrow(all []asking) (narrowing []*Partition) {
 	img := m.newest()
 	for i := range all {
 		var isr []kafka.BrokerID
-		for _, member := range all[i].wish.ISR {
+		for _, member := range all[i].isrChange.ISR {
 			isr = append(isr, member.ID)
 		}
-		p, epoch := all[i].partition, all[i].wish.PartitionEpoch
+		p, epoch := all[i].partition, all[i].isrChange.PartitionEpoch
 		spec, found := img.PartitionByID(p.id)
 		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && inOnePlace(img, isr) {
 			p.narrowsBy = epoch + 1

@@ -1,0 +1,66 @@
+package image
+
+import (
+	"iter"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// TopicInfo is a Topic without the list of its partitions. It costs nothing to find, where the list of a large topic is
+// made anew after a change: what runs for each change or each request goes by headings and single partitions.
+type TopicInfo struct {
+	ID                kafka.TopicID
+	Name              string
+	Internal          bool
+	Configs           map[string]string
+	PartitionCount    int32
+	Origins           []kafka.UUID
+	ReplicationFactor int16
+	FirstEpoch        kafka.LeaderEpoch
+	FormerNames       []string
+	Source            kafka.UUID
+	Link              *TopicLink
+}
+
+// TopicInfo is all of the topic but its partitions.
+func (t *Topic) TopicInfo() TopicInfo {
+	return TopicInfo{
+		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
+		Origins: t.Origins, ReplicationFactor: t.ReplicationFactor, FirstEpoch: t.FirstEpoch, FormerNames: t.FormerNames,
+		Source: t.Source, Link: t.Link,
+	}
+}
+
+// Has reports whether the topic has a partition of that number.
+func (h TopicInfo) Has(partition int32) bool { return partition >= 0 && partition < h.PartitionCount }
+
+// Origin is the index in Origins of what this cluster writes.
+func (h TopicInfo) Origin() int { return max(len(h.Origins)-1, 0) }
+
+// OriginID is the cluster that has written an object of the given origin; own is the id of this cluster.
+func (h TopicInfo) OriginID(own kafka.UUID, origin int) kafka.UUID {
+	if origin < 0 || origin >= len(h.Origins) {
+		return own
+	}
+	return h.Origins[origin]
+}
+
+// TopicInfo finds a topic by its name.
+func (i *Image) TopicInfo(name string) (TopicInfo, bool) { return topicInfoOf(i.named(name)) }
+
+// TopicInfoByID finds a topic by its id.
+func (i *Image) TopicInfoByID(id kafka.TopicID) (TopicInfo, bool) { return topicInfoOf(i.withID(id)) }
+
+func topicInfoOf(found *entry) (TopicInfo, bool) {
+	if found == nil {
+		return TopicInfo{}, false
+	}
+	return found.base.TopicInfo(), true
+}
+
+// TopicInfos yields all topics, in the order of Topics.
+func (i *Image) TopicInfos() iter.Seq[TopicInfo] {
+	return func(yield func(TopicInfo) bool) {
+		i.byName.Root().Walk(func(_ []byte, value any) bool { return !yield(value.(*entry).base.TopicInfo()) })
+	}
+}
