@@ -24,7 +24,7 @@ import (
 type membership struct {
 	base      *base.Base
 	registrar *registration.Registrar
-	probing   *registration.Probing // nil without early fail-over
+	probing   *registration.Probing // nil without early failover
 	member    *registration.Member
 	link      registration.Link  // to the registrar of whichever node leads the quorum
 	listening []net.Addr         // of the listeners; set before the broker joins

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxDocumentBytes and maxDocumentElements have room for the offsets of a group in 25 000 partitions.
+	// maxDocumentBytes and maxDocumentElements have room for the offsets of a group in 25,000 partitions.
 	maxDocumentBytes, maxDocumentElements = 4 << 20, 50_000
 	// byteCost and elementCost estimate the memory that a byte and an element of a body take until it is decoded.
 	byteCost, elementCost = 4, 256

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// StalledAfter is how long a follower may fail or stand still before it is reported: longer than a fail-over takes.
+// StalledAfter is how long a follower may fail or stand still before it is reported: longer than a failover takes.
 const StalledAfter = 10 * time.Second
 
 // Follower is what a leader reports of one broker that replicates from it.

@@ -61,7 +61,7 @@ func TestAnHTTPProducerThatDoesNotWaitIsRejectedBeforeTheAppend(t *testing.T) {
 		for range cap(codes) {
 			counts[<-codes]++
 		}
-		// The burst of 10 000 bytes ends within the third request.
+		// The burst of 10,000 bytes ends within the third request.
 		if end := n.produce("a", 0, "end"); counts[kafka.None] != 3 || counts[kafka.ThrottlingQuotaExceeded] != 17 || end != 3 {
 			t.Errorf("responses %v, and %d records", counts, end)
 		}

@@ -15,7 +15,7 @@ const (
 	// reconnectAfter is far longer than metadata takes to reach all brokers. If a leader rejects a partition for longer,
 	// the connection itself may be at fault. The time doubles up to maxReconnectAfter, since each costs a full fetch.
 	reconnectAfter, maxReconnectAfter = 5 * time.Second, time.Minute
-	// warnAfter is longer than a restart or a fail-over takes by default. A warning is repeated every warnEvery.
+	// warnAfter is longer than a restart or a failover takes by default. A warning is repeated every warnEvery.
 	warnAfter, warnEvery = 10 * time.Second, 5 * time.Minute
 )
 

@@ -115,7 +115,7 @@ func (c *Coordinator) clean(ctx context.Context) {
 			continue
 		}
 		wait := backoff.Next()
-		if again = time.After(wait); wait < backoff.Max || ctx.Err() != nil { // a few failures are normal in a fail-over
+		if again = time.After(wait); wait < backoff.Max || ctx.Err() != nil { // a few failures are normal in a failover
 			continue
 		}
 		if allowed, _ := warnings.Allow(); allowed {

@@ -168,7 +168,7 @@ func TestCompactionNeverChangesTheState(t *testing.T) {
 	}
 }
 
-// BenchmarkLoad applies 100 000 versions with different schemas of about 600 bytes.
+// BenchmarkLoad applies 100,000 versions with different schemas of about 600 bytes.
 func BenchmarkLoad(b *testing.B) {
 	var fields []string
 	for i := range 10 {

@@ -112,7 +112,7 @@ const (
 const (
 	// maxSmallRequest bounds requests that hold a few fields and no lists.
 	maxSmallRequest = 64 << 10
-	// maxListRequest bounds requests that list topics and partitions: 8 MiB is more than 200 000 partitions of Fetch.
+	// maxListRequest bounds requests that list topics and partitions: 8 MiB is more than 200,000 partitions of Fetch.
 	maxListRequest = 8 << 20
 )
 

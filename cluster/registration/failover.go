@@ -23,7 +23,7 @@ func newFailOverMetrics(registry prometheus.Registerer) failOverMetrics {
 		}, []string{"cause"}),
 		falseAlarms: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_controller_false_alarms_total",
-			Help: "Early fail-overs after which the same broker process returned within its session.",
+			Help: "Early failovers after which the same broker process returned within its session.",
 		}),
 	}
 	m.failOvers.WithLabelValues(string(controller.Dead))
@@ -56,6 +56,6 @@ func (r *Registrar) noteReturn(heartbeat controller.Heartbeat) {
 		return
 	}
 	r.metrics.falseAlarms.Inc()
-	r.options.Logger.Warn("lost broker returned within its session; repeated false alarms delay early fail-over",
+	r.options.Logger.Warn("lost broker returned within its session; repeated false alarms delay early failover",
 		"broker", heartbeat.ID, "factor", r.detector.Patience.Factor(r.now()))
 }

@@ -47,7 +47,7 @@ type RegistrarOptions struct {
 	Recalled []string
 	// Unclean reports whether partitions of a topic may be led although acknowledged records are lost by that; nil: none.
 	Unclean func(*image.Image, image.TopicInfo) bool
-	// Probing turns early fail-over on, together with Probe; nil: every broker has its full session.
+	// Probing turns early failover on, together with Probe; nil: every broker has its full session.
 	Probing    *Probing
 	Registerer prometheus.Registerer // nil: metrics go nowhere
 }

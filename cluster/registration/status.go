@@ -30,7 +30,7 @@ func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (
 }
 
 // silentEpoch marks the silent brokers among the unreachable ones of an encoded status. No registration has this epoch,
-// so a controller without early fail-over ignores them.
+// so a controller without early failover ignores them.
 const silentEpoch = -1
 
 func encodeStatus(status *controller.Status) []byte {

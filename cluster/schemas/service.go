@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// requestTimeout outlasts a fail-over, and is below the 30 seconds after which most clients give up.
+	// requestTimeout outlasts a failover, and is below the 30 seconds after which most clients give up.
 	requestTimeout = 15 * time.Second
 	// followInterval is how often a node with a listener polls the leader while no request does.
 	followInterval = time.Second

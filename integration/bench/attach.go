@@ -41,7 +41,7 @@ func attachRows() []entry {
 	return []entry{
 		row(report.Row{
 			Name: "attach-start", Seconds: 60,
-			What: "A read replica starts on an empty directory, attaches 1 000 partitions from an S3 server and serves a record",
+			What: "A read replica starts on an empty directory, attaches 1,000 partitions from an S3 server and serves a record",
 		}, atMost(report.FirstRecord, 2000), storeIs{}, (*bench).attachStartRow),
 		row(report.Row{
 			Name: "attach-replay", Seconds: 120, Base: "source", Metrics: []report.Metric{report.CPUPerGB},
@@ -49,7 +49,7 @@ func attachRows() []entry {
 		}, report.Goal{Metric: report.Rate, Value: 0.9}, storeIs{partitions: tierPartitions}, (*bench).attachReplayRow),
 		row(report.Row{
 			Name: "attach-idle", Seconds: 90,
-			What: "The requests to an S3 server in one minute, of a read replica with 1 000 partitions that do not change",
+			What: "The requests to an S3 server in one minute, of a read replica with 1,000 partitions that do not change",
 		}, atMost(report.IdleRequests, 10), storeIs{}, (*bench).attachIdleRow),
 	}
 }

@@ -24,7 +24,7 @@ func brokerRows() []entry {
 		Row: report.Row{
 			Name: "brokers-100", Section: "Many brokers", Class: "–", Subject: "100 brokers", Base: "10 brokers",
 			What: "Complete brokers run in one process with in-memory disks and network, three of them as controllers. They " +
-				"start together and create 10 000 topics of one partition and one replica, 100 per request. Then 50 more are " +
+				"start together and create 10,000 topics of one partition and one replica, 100 per request. Then 50 more are " +
 				"created one at a time, each awaited on every broker, and one more broker joins. Messages and bytes count the " +
 				"controller listeners' traffic, net of idle traffic for a change and for the added broker",
 			Metrics: []report.Metric{

@@ -57,7 +57,7 @@ func exportRows() (entries []entry) {
 	add("typed", "", "Flight records of 10 fields with `--schema infer`",
 		exportLoad{0, 1, 1, []string{"--schema", "infer"}},
 		report.Goal{Metric: report.RateOfCore, Absolute: true, Value: 60 * mebibyte})
-	add("2000-days", "", "One split whose 200 B records cycle through 2 000 days, with `--partition-by day`",
+	add("2000-days", "", "One split whose 200 B records cycle through 2,000 days, with `--partition-by day`",
 		exportLoad{200, 1, 2000, []string{"--partition-by", "day"}},
 		report.Goal{Metric: report.Resident, Absolute: true, AtMost: true, Value: 300})
 	add("p16", oneJob, "16 partitions of 1 KiB records on all cores, compared with one job",

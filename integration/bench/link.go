@@ -63,7 +63,7 @@ func linkRows() (entries []entry) {
 	}
 	add(report.Row{
 		Name: "link-idle", Subject: "link", Metrics: []report.Metric{report.IdleCPU}, Seconds: 120,
-		What: "CPU time over 20 s of a node with 10 000 linked partitions that have one record each and receive no more",
+		What: "CPU time over 20 s of a node with 10,000 linked partitions that have one record each and receive no more",
 	}, report.Goal{Metric: report.IdleCPU, Absolute: true, AtMost: true, Value: 2}, (*bench).linkIdleRow)
 	return entries
 }

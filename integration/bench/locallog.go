@@ -31,9 +31,9 @@ func localLogRows() []entry {
 		{
 			Row: report.Row{
 				Name: "segments-10000", Section: section, Class: "A", Seconds: 150,
-				What: "16 KiB appends, then 16 KiB fetches from random offsets, in logs of equal size with 10 000 and with 10 " +
+				What: "16 KiB appends, then 16 KiB fetches from random offsets, in logs of equal size with 10,000 and with 10 " +
 					"segments",
-				Subject: "10 000 segments", Base: "10 segments",
+				Subject: "10,000 segments", Base: "10 segments",
 				Metrics: []report.Metric{report.Rate, report.P50, report.P99},
 				Goals: []report.Goal{
 					{Metric: report.Rate, Value: 0.95}, {Metric: report.P99, AtMost: true, Value: 1.1},

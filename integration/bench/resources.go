@@ -37,7 +37,7 @@ func resourceRows() []entry {
 		}, idleCPU),
 		row(report.Row{
 			Name: "connections-10000", Class: "–", Seconds: 110,
-			What:    "Resident memory per connection, with 10 000 connections that have each sent one ApiVersions request",
+			What:    "Resident memory per connection, with 10,000 connections that have each sent one ApiVersions request",
 			Metrics: []report.Metric{report.PerConnected},
 			Goals:   []report.Goal{{Metric: report.PerConnected, Absolute: true, AtMost: true, Value: 5}},
 		}, idleConnections),

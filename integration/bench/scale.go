@@ -26,14 +26,14 @@ func scaleRows() []entry {
 	return []entry{{
 		Row: report.Row{
 			Name: "scale-failover", Section: scaleSection, Class: "A", Subject: "firn",
-			What:    "Like `failover-kill-controller-p1000`, but with 10 000 partitions",
+			What:    "Like `failover-kill-controller-p1000`, but with 10,000 partitions",
 			Metrics: waitMetrics(), ByName: true, Seconds: 150,
 		},
 		run: largeFailover,
 	}, {
 		Row: report.Row{
-			Name: "scale-start", Section: scaleSection, Class: "A", Subject: "100 000 topics", Base: "one topic",
-			What: "Startup of a combined controller and broker with the metadata of 100 000 partitions, each with three " +
+			Name: "scale-start", Section: scaleSection, Class: "A", Subject: "100,000 topics", Base: "one topic",
+			What: "Startup of a combined controller and broker with the metadata of 100,000 partitions, each with three " +
 				"replicas and ten remote segments. The partitions are simulated: they belong to 100 registered brokers that do " +
 				"not run, and the segments have no objects. The node has one log; `start-10000` shows the cost of more",
 			Metrics: []report.Metric{report.StartTime, report.StartCPU, report.Resident}, ByName: true, Seconds: 80,

@@ -34,15 +34,15 @@ func startRows() []entry {
 		seconds int
 	}{
 		{"start-empty", "an empty directory, already formatted for Kafka", beginning{}, 0.02, false, 40},
-		{"start-1000", "1 000 partitions after a clean shutdown", beginning{partitions: 1000}, 0, true, 120},
-		{"start-1000-killed", "1 000 partitions after `kill -9`", beginning{partitions: 1000, killed: true}, 0, true, 150},
-		{"start-10000", "10 000 partitions after a clean shutdown", beginning{partitions: 10_000}, 0.06, false, 190},
+		{"start-1000", "1,000 partitions after a clean shutdown", beginning{partitions: 1000}, 0, true, 120},
+		{"start-1000-killed", "1,000 partitions after `kill -9`", beginning{partitions: 1000, killed: true}, 0, true, 150},
+		{"start-10000", "10,000 partitions after a clean shutdown", beginning{partitions: 10_000}, 0.06, false, 190},
 		{
-			"start-10000-killed", "10 000 partitions after `kill -9`",
+			"start-10000-killed", "10,000 partitions after `kill -9`",
 			beginning{partitions: 10_000, killed: true}, 0.06, false, 280,
 		},
 		{
-			"restart-10GB", "1 000 partitions and 10 GB after `kill -9`, until each accepts a record",
+			"restart-10GB", "1,000 partitions and 10 GB after `kill -9`, until each accepts a record",
 			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true}, 0, false, 150,
 		},
 	} {

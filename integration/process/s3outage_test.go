@@ -37,7 +37,7 @@ func TestTI13TI14TI22AStoreThatRefuses(t *testing.T) {
 		began := time.Now()
 		load.waitFor(load.acked.Load() + 20_000)
 		if took := time.Since(began); took > 30*time.Second {
-			t.Errorf("20 000 records took %v while the store refuses", took)
+			t.Errorf("20,000 records took %v while the store refuses", took)
 		}
 		awaitMetric(t, node, "firn_objectstore_errors_total", `operation="put"`, `bucket="minio://history"`, fault.code)
 		awaitMetric(t, node, "kafka_server_brokertopicmetrics_remotecopylagbytes", `topic="events"`)

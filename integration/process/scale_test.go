@@ -250,7 +250,7 @@ func TestTenThousandPartitions(t *testing.T) {
 	}) {
 		t.Fatal(err, created)
 	}
-	t.Logf("10 000 partitions created in %v", time.Since(began))
+	t.Logf("10,000 partitions created in %v", time.Since(began))
 	var records []*kgo.Record
 	for i := range topics {
 		for p := range int32(partitions) {
@@ -303,7 +303,7 @@ func TestTenThousandPartitions(t *testing.T) {
 	polled := node.load(5 * time.Second)
 	t.Logf("idle, with a consumer that polls them all: %.1f %% of a core", polled)
 	if polled > 4 { // the goal is 2
-		t.Errorf("a consumer that polls 10 000 quiet partitions takes %.1f %% of a core", polled)
+		t.Errorf("a consumer that polls 10,000 quiet partitions takes %.1f %% of a core", polled)
 	}
 	node.Stop()
 }

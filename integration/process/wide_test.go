@@ -95,7 +95,7 @@ func TestPF05AVeryWideTopicDoesNotStarveOthers(t *testing.T) {
 		took = time.Since(began)
 	})
 	p99 := percentile(latencies, 99)
-	t.Logf("10 000 partitions created in %v; %d requests beside it, p50 %v, p99 %v", took, len(latencies),
+	t.Logf("10,000 partitions created in %v; %d requests beside it, p50 %v, p99 %v", took, len(latencies),
 		percentile(latencies, 50), p99)
 	if p99 > 2*time.Second {
 		t.Errorf("others wait for %v", p99)

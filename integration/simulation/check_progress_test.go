@@ -16,7 +16,7 @@ import (
 )
 
 // progressTimeout is how long a request may keep failing that the guarantees promise to succeed. They allow 15 seconds
-// for a fail-over; the rest is for the retries of clients, whose requests may hang on the faulty node.
+// for a failover; the rest is for the retries of clients, whose requests may hang on the faulty node.
 const progressTimeout = time.Minute
 
 // progress checks that writes, offset commits, transactions and admin requests succeed while the permanent faults last.

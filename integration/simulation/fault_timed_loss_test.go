@@ -16,7 +16,7 @@ const (
 	silentTimeout = 3500 * time.Millisecond
 )
 
-// timedLoss kills a broker of a calm cluster or cuts its power, and checks that early fail-over replaces it in time.
+// timedLoss kills a broker of a calm cluster or cuts its power, and checks that early failover replaces it in time.
 // The check is left out if another fault interferes.
 func timedLoss(e *episode) {
 	n := e.victim(e.brokers())

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// cluster has three nodes that are brokers and voters, and timeouts short enough for many fail-overs in one run.
+// cluster has three nodes that are brokers and voters, and timeouts short enough for many failovers in one run.
 func cluster(a *actor) {
 	for range 3 {
 		a.addNode(true, true)

@@ -105,7 +105,7 @@ func (e *episode) scheduleAftershocks() {
 }
 
 // awaitTurn waits for a random time. Half of the episodes then wait for another fault to begin or end, so
-// that they hit a fail-over or a recovery in progress.
+// that they hit a failover or a recovery in progress.
 func (e *episode) awaitTurn(length time.Duration) {
 	if time.Sleep(upTo(e.random, length)); e.random.IntN(2) == 0 {
 		return

@@ -13,7 +13,7 @@ import (
 const (
 	// MaxRequestBytes fits within the smallest size limit of a Kafka request that lists things.
 	MaxRequestBytes = 4 << 20
-	// MaxResponseBytes is about 300 bytes for each of 100 000 partitions.
+	// MaxResponseBytes is about 300 bytes for each of 100,000 partitions.
 	MaxResponseBytes = 32 << 20
 	// DefaultTimeout applies if the context has no deadline. It is how long a person waits for an unresponsive broker.
 	DefaultTimeout = 3 * time.Second

@@ -29,7 +29,7 @@ const (
 	requestTimeout = 30 * time.Second
 	// dialTimeout leaves time for another URL within lookupTimeout.
 	dialTimeout = 4 * time.Second
-	// maxResponseBytes has room for the largest schema, and for the names of 100 000 subjects.
+	// maxResponseBytes has room for the largest schema, and for the names of 100,000 subjects.
 	maxResponseBytes = 16 << 20
 
 	// ambiguousCode is the error code for ErrAmbiguous.

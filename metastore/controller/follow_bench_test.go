@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// BenchmarkFollow looks at 100 000 partitions that are as they should be.
+// BenchmarkFollow looks at 100,000 partitions that are as they should be.
 func BenchmarkFollow(b *testing.B) {
 	img := cluster(1, "a", "b", "c")
 	for i := range 100 {

@@ -53,6 +53,6 @@ func TestAChangeCostsWhatHasChanged(t *testing.T) {
 		return (after.TotalAlloc - before.TotalAlloc) / changes
 	}
 	if small, large := cost(1), cost(100_000); large > small+1<<10 {
-		t.Errorf("a change takes %d bytes in a topic of 100 000 partitions, and %d in a topic of one", large, small)
+		t.Errorf("a change takes %d bytes in a topic of 100,000 partitions, and %d in a topic of one", large, small)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // tree is a prefix tree that never changes: with and without copy one path and share the rest. Nil is the empty tree.
 // The library that holds the topics gives each node two channels and wants keys as bytes, which is too much for a tree
-// in each of 100 000 ACLs.
+// in each of 100,000 ACLs.
 type tree[V any] struct {
 	edge     string // the part of the key between the parent and here
 	firsts   string // the first byte of each child's edge, ascending

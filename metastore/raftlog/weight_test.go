@@ -63,6 +63,6 @@ func TestALongLogIsWeighedWithFewMarks(t *testing.T) {
 		t.Errorf("half of the entries weigh %d", got)
 	}
 	if got := log.Newest(100_000 * each); got < 100_000 || got > 101_000 {
-		t.Errorf("%d entries weigh as much as 100 000", got)
+		t.Errorf("%d entries weigh as much as 100,000", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // lastUploadGrace is how long after a deletion a commit waits for the last upload of one of its partitions. The
-// coordinator forgets the outcome when the producer continues, so the uploader must ask before. It covers a fail-over
+// coordinator forgets the outcome when the producer continues, so the uploader must ask before. It covers a failover
 // to another replica, and is short enough not to stop a producer while the bucket is unreachable.
 const lastUploadGrace = 30 * time.Second
 

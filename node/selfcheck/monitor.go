@@ -55,7 +55,7 @@ type Options struct {
 	// DiskTimeout is firn.disk.timeout.ms, SessionTimeout broker.session.timeout.ms, and FetchWait
 	// replica.fetch.wait.max.ms.
 	DiskTimeout, SessionTimeout, FetchWait time.Duration
-	// ReportSilence has the broker report silent peers, for early fail-over.
+	// ReportSilence has the broker report silent peers, for early failover.
 	ReportSilence bool
 	// Overdue returns the leaders that have owed this broker a fetch response for some time.
 	Overdue func(atLeast time.Duration) []kafka.BrokerID

@@ -23,7 +23,7 @@ const (
 	year1        = -62_135_596_800_000 // Unix milliseconds
 	year10000    = 253_402_300_800_000
 
-	// sortBytes of records are sorted by day at a time. With 2 000 days a day's share still fills a page of the disk.
+	// sortBytes of records are sorted by day at a time. With 2,000 days a day's share still fills a page of the disk.
 	sortBytes = 16 << 20
 	// blockBytes of records are packed at a time.
 	blockBytes = 256 << 10

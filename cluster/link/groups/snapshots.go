@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxSnapshots wait for the copy. With a longer lag they are further apart, and a fail-over repeats more.
+	// maxSnapshots wait for the copy. With a longer lag they are further apart, and a failover repeats more.
 	maxSnapshots = 16
 	// reportsTimeout bounds the wait for this cluster's leaders. A partition without a report counts as behind.
 	reportsTimeout = 2 * time.Second

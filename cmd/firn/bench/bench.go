@@ -27,7 +27,7 @@ func Command() *cobra.Command {
 		Short: "Measure client throughput and latency",
 		Long: "Measure the throughput and latency that clients get from any Kafka cluster. -f json prints settings\n" +
 			"and results as one object. Values look like real events, so they compress realistically. MB means\n" +
-			"1 000 000 bytes of keys and values.\n\n" +
+			"1,000,000 bytes of keys and values.\n\n" +
 			"With --rate, each record is due at a fixed time, and latency counts from that time even if the\n" +
 			"client or the cluster is late. A pause of the cluster therefore counts for every record that had to\n" +
 			"wait. The row \"due to sent\" shows the delay before sending: if it is not small compared with the\n" +

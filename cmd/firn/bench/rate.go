@@ -22,7 +22,7 @@ func (r *rateFlag) Set(text string) error {
 		"KiB": 1 << 10, "kiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}[unit]
 	value, err := strconv.ParseFloat(digits, 64)
 	if err != nil || !known || value < 0 || math.IsInf(value, 0) || math.IsNaN(value) {
-		return fmt.Errorf("%q is not a rate: try 5000 (records per second), 10MB (10 000 000 bytes per second) or 10MiB",
+		return fmt.Errorf("%q is not a rate: try 5000 (records per second), 10MB (10,000,000 bytes per second) or 10MiB",
 			text)
 	}
 	*r = rateFlag{text: text, value: value * scale, bytes: strings.HasSuffix(unit, "B")}

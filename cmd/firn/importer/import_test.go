@@ -125,7 +125,7 @@ func TestMistakesEndTheImportBeforeTheFirstRecord(t *testing.T) {
 	u.firn("import t old.jsonl --time at --force", 0, "imported 1 record")
 }
 
-// numbers saves 20 000 rows, and returns those that are not replaced.
+// numbers saves 20,000 rows, and returns those that are not replaced.
 func numbers(t *testing.T, name string, replace func(n int) string) (good string) {
 	var file, values strings.Builder
 	for n := 1; n <= 20_000; n++ {
