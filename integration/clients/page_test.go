@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what was seen into docs/reference/compatibility.md")
+var rewrite = flag.Bool("rewrite", false, "write what was seen into docs/internals/client-tests.md")
 
-const pageName = "../../docs/reference/compatibility.md"
+const pageName = "../../docs/internals/client-tests.md"
 
-// expectOnPage holds a part of docs/reference/compatibility.md and what it is to be together.
+// expectOnPage holds a part of docs/internals/client-tests.md and what it is to be together.
 func expectOnPage(t *testing.T, part, want string) {
 	t.Helper()
 	const command = "go test -tags integration ./integration/clients -rewrite"

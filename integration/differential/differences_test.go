@@ -67,7 +67,7 @@ func TestGlob(t *testing.T) {
 }
 
 const (
-	pageName   = "../../docs/reference/compatibility.md"
+	pageName   = "../../docs/internals/protocol.md"
 	tableBegin = "<!-- differences: begin. Written by `go test ./integration/differential -rewrite`. -->\n"
 	tableEnd   = "<!-- differences: end -->\n"
 )
