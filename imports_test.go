@@ -49,7 +49,8 @@ var imports = []importRow{
 	{packages: "internal/...", never: pebbleAndRaft + " " + buckets},
 
 	{packages: "metastore/command", may: "metastore/image", never: pebbleAndRaft + " time"},
-	{packages: "metastore/image", never: pebbleAndRaft + " time"},
+	{packages: "metastore/image", testsMay: "metastore/image/imagetest", never: pebbleAndRaft + " time"},
+	{packages: "metastore/image/imagetest", may: "metastore/command metastore/image"},
 	{packages: "metastore/state", never: raftLibrary},
 	{packages: "metastore/raftlog", may: "metastore/state"},
 	{packages: "metastore/controller", may: "metastore/command metastore/image", never: pebbleAndRaft + " time"},
@@ -83,7 +84,7 @@ var imports = []importRow{
 	{packages: "admin/metrics", may: "broker/group broker/replica metastore/image", never: pebbleAndRaft + " net os"},
 	{packages: "broker/replica/insync", may: "metastore/command", never: pebbleAndRaft + " net os sync log/slog"},
 	{
-		packages: "broker/replica",
+		packages: "broker/replica", testsMay: "metastore/image/imagetest",
 		may: "broker/replica/insync broker/storage broker/record broker/purgatory broker/quota broker/wire " +
 			"metastore/image metastore/command",
 		never: pebbleAndRaft + " " + buckets + " net os",
@@ -99,7 +100,7 @@ var imports = []importRow{
 		may: "broker/quota broker/replica broker/coordinator broker/group/... broker/txn broker/wire broker/record " +
 			"broker/auth/... broker/share/... metastore/image metastore/command",
 		// Its tests answer real requests on a real metastore and real logs.
-		testsMay: "broker/api/apitest broker/storage metastore metastore/state metastore/controller node/base node/config node/lifecycle",
+		testsMay: "broker/api/apitest broker/storage metastore metastore/image/imagetest metastore/state metastore/controller node/base node/config node/lifecycle",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{packages: "broker/auth/login", may: "broker/auth/audit broker/wire metastore/command metastore/image", never: pebbleAndRaft},
@@ -256,7 +257,7 @@ var imports = []importRow{
 	{packages: "cluster/link/source", may: "broker/record", testsMay: "broker/wire", never: pebbleAndRaft + " " + buckets},
 	{packages: "cluster/tables", may: "metastore/command metastore/image", never: pebbleAndRaft + " " + buckets + " os"},
 	{
-		packages: "cluster/link", never: pebbleAndRaft + " " + buckets + " net os",
+		packages: "cluster/link", testsMay: "metastore/image/imagetest", never: pebbleAndRaft + " " + buckets + " net os",
 		may: "broker/record cluster/link/source metastore/command metastore/controller metastore/image",
 	},
 	{
