@@ -28,8 +28,8 @@ func (s *Store) duty(kind byte) rpc.Handler {
 	return s.duties[kind]
 }
 
-// Ask has the controller answer a question, on whichever node leads the quorum. What the answer says has changed can be
-// seen here when it returns. After ErrUnknownOutcome the question may have been answered or not.
+// Ask sends a request to the controller, on whichever node leads the quorum. On success, the changes that it made are
+// visible on this node. After ErrUnknownOutcome, the controller may or may not have handled the request.
 func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (answer []byte, err error) {
 	outcome := s.askLeader(ctx, kind, question)
 	if err := s.reach(ctx, outcome.index); err != nil && outcome.err == nil { // a refusal holds wherever this node is
@@ -42,7 +42,7 @@ func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (answer []b
 // ErrBehind accompanies ErrUnknownOutcome if the controller has responded, but this node has not applied the result.
 var ErrBehind = errors.New("this node's metadata is behind")
 
-// Ask is Store.Ask without the wait for this node to see what has changed.
+// Ask is like Store.Ask, but does not wait for this node to apply the changes.
 func (v ControllerView) Ask(ctx context.Context, kind byte, question []byte) (answer []byte, err error) {
 	outcome := v.askLeader(ctx, kind, question)
 	answer, _ = outcome.result.([]byte)
@@ -81,7 +81,7 @@ func (s *Store) answerQuestion(ctx context.Context, from kafka.BrokerID, kind by
 	return s.Latest().Index, applied{result: answer, err: err}
 }
 
-// LeaderHeard is when this node has last heard from another one that led the quorum; zero if it never has.
+// LeaderHeard returns when this node last heard from another node as the quorum leader, or zero if it never has.
 func (s *Store) LeaderHeard() time.Time {
 	running := s.raft.Load()
 	if running == nil {

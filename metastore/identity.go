@@ -16,24 +16,25 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// Cluster says with whom a store shares its metadata, and how it reaches them.
+// Cluster describes the nodes with which a store shares its metadata, and how it connects to them.
 type Cluster struct {
-	// Voters are those of the settings. They matter until the metadata has voters of its own. Where the settings give
-	// addresses only, the ids are kafka.NoBroker and the nodes are asked; nothing begins before each leads to one node.
+	// Voters are the voters in the settings, which apply until the metadata lists voters. If the settings have only
+	// addresses, the ids are kafka.NoBroker and are requested from the nodes. No cluster forms until each address resolves
+	// to one node.
 	Voters  []quorum.Voter
 	Network network.Network
-	// Listener gives the connections of other nodes, which begin with peer.Magic. The store closes it. A node without a
-	// controller listener has none.
+	// Listener accepts connections from other nodes, which start with peer.Magic. The store closes it. It is nil on a node
+	// without a controller listener.
 	Listener net.Listener
-	// Directory is the id that meta.properties gives the metadata directory; zero: it has none yet.
+	// Directory is the id in the metadata directory's meta.properties, or zero if it has none yet.
 	Directory kafka.UUID
-	// Features are the levels that this program can read, of whatever a cluster writes in several versions.
+	// Features are the feature levels that this binary supports.
 	Features []command.FeatureRange
 	// InitialLevel is the highest level of command.Feature at which a new cluster with this node may start.
 	InitialLevel int16
-	// Owner is the cluster that the log directories belong to; zero: to none yet.
+	// Owner is the cluster that the log directories belong to, or zero if they are new.
 	Owner kafka.UUID
-	// AutoJoin says that the node will make itself a voter, so it need not wait until somebody adds it.
+	// AutoJoin is set if the node adds itself as a voter, and so need not wait to be added.
 	AutoJoin bool
 	// OwnAddress is where others reach this node if the settings say that the only address in Voters is its own.
 	OwnAddress string
@@ -100,7 +101,7 @@ func (s *Store) storedID(key string) (kafka.UUID, error) {
 	return id, err
 }
 
-// Directory is the id of the metadata directory: the one that meta.properties ought to name.
+// Directory returns the id of the metadata directory, which meta.properties must match.
 func (s *Store) Directory() kafka.UUID { return s.identity.Load().Directory }
 
 // self is who this node is to others. Data of a node that has always been alone names its cluster in the metadata only.

@@ -106,8 +106,8 @@ const (
 	producerIDSpans = 1 << (53 - 32)
 )
 
-// FirstProducerID draws where the producer ids of a new cluster begin. Its log may one day be joined with another
-// cluster's, whose producers must be told apart.
+// FirstProducerID chooses a random start for the producer ids of a new cluster. Its logs may later be combined with
+// those of another cluster, whose producer ids must not collide with its own.
 func FirstProducerID() command.SetNextProducerID {
 	id := kafka.NewUUID()
 	span := binary.BigEndian.Uint64(id[:]) % producerIDSpans
@@ -141,10 +141,10 @@ func (s *Store) publishController(controller kafka.BrokerID) {
 	}
 }
 
-// ElapsedMs is the time that commands carry: milliseconds during which the cluster has been running, from the highest
-// value in the log on. What passed since the last command that carried it is lost when another node begins to lead, so
-// that a wait measured in it may take longer, but never shorter. Other nodes go by what the leader tells them, and
-// stand still before they have heard from one.
+// ElapsedMs returns the time that commands carry: the cluster's running time in milliseconds, continued from the
+// highest value in the log. A leader change loses the time since the last command that carried it, so a wait measured
+// with it may be longer but never shorter. Followers take it from the leader, and their clock does not advance until
+// they have heard from one.
 func (s *Store) ElapsedMs() int64 { return s.clock.now() }
 
 // elapsedClock counts monotonic time from a base.

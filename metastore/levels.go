@@ -38,9 +38,9 @@ func FirstCommands(id kafka.UUID, level int16) []command.Command {
 	return append(commands, command.InitCluster{ClusterID: id})
 }
 
-// CheckLevel reports whether all other nodes that follow the metadata log know a level of a feature, by what they have
-// reported to this one, which must lead. A broker that is silent is left to its registration. A node that is a
-// controller only has none: it must have been heard from.
+// CheckLevel returns an error unless all other nodes that replicate the metadata log support a feature level, according
+// to their reports to this node, which must be the leader. A broker without a recent report is left to the check of its
+// registration. A controller-only node has no registration, so it must have reported.
 func (s *Store) CheckLevel(name string, level int16) error {
 	running := s.raft.Load()
 	if s.options.Cluster == nil || running == nil {

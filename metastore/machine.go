@@ -49,8 +49,8 @@ type applied struct {
 // Apply applies one command.
 func (m *machine) Apply(entry *raft.Log) any { return m.ApplyBatch([]*raft.Log{entry})[0] }
 
-// ApplyBatch applies a run of the log in one write to the database. Entries that the database had already before a
-// restart are passed over.
+// ApplyBatch applies consecutive log entries in one database write. It skips entries that were applied before a
+// restart.
 func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 	responses := make([]any, len(entries))
 	if m.committed != nil {
@@ -150,8 +150,8 @@ type frozen struct {
 // errSuperseded keeps raft from taking an older snapshot for its newest, which would move the end of its log back.
 var errSuperseded = errors.New("the snapshot is not needed: a newer one was installed from the leader")
 
-// Persist writes the state to sink. Raft cuts its log afterwards, so everything in the snapshot must be durable in the
-// database first: commands are applied unsynced, and it is the log that brings them back after a power cut.
+// Persist writes the state to sink. Raft truncates its log afterwards, so the state must first be durable in the
+// database: commands are applied without a sync, and only the log can replay them after a power loss.
 func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	if err := f.db.Flush(); err != nil {
 		return fmt.Errorf("sync the metadata before truncating its log: %w", err)
@@ -165,15 +165,15 @@ func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// Release lets go of the frozen state.
+// Release closes the database snapshot.
 func (f *frozen) Release() {
 	// A snapshot that is closed can only report that it was closed before.
 	_ = f.snapshot.Close()
 }
 
-// Restore replaces the replicated spaces by a snapshot's, and the image at once after them. Until then the old state
-// serves, and after an error it goes on: raft still has its log, and the leader tries again. Only a node that begins
-// with a snapshot has nothing to go on with.
+// Restore replaces the replicated key spaces with those of a snapshot, and then the image. The old state is served
+// until then, and also if reading the snapshot fails: raft still has its log, and the leader retries. A node that needs
+// the snapshot to start has no such state, and stops.
 func (m *machine) Restore(source io.ReadCloser) error {
 	if m.err != nil {
 		return m.err

@@ -20,8 +20,8 @@ const (
 	questionBurst    = 50
 )
 
-// CatchUp returns once this node has applied, and told its watchers of, every command that any node has shown or
-// acknowledged before the call. It gives up soon: at once if no leader has been heard from for a while.
+// CatchUp returns once this node has applied, and delivered to its watchers, every command that any node had exposed or
+// acknowledged before the call. It has a short timeout, and fails immediately without recent contact with a leader.
 func (s *Store) CatchUp(ctx context.Context) error {
 	if s.options.Cluster == nil {
 		return nil // nobody else has applied anything

@@ -65,7 +65,7 @@ func (e *foreignError) Unwrap() []error {
 	return []error{e.code, e.sentinel}
 }
 
-// AppendError appends an error as another node is to see it; nil is none.
+// AppendError encodes an error, which may be nil, for another node.
 func AppendError(dst []byte, err error) []byte {
 	if err == nil {
 		return command.AppendNullableString(dst, nil)
@@ -81,7 +81,7 @@ func AppendError(dst []byte, err error) []byte {
 	return append(dst, 0)
 }
 
-// ReadError reads what AppendError has written: the text, with the code and the sentinel that were found in it there.
+// ReadError decodes what AppendError wrote. The error has the original's text, Kafka code and sentinel.
 func ReadError(c *command.Cursor) error {
 	text := c.NullableString()
 	if text == nil {

@@ -32,11 +32,12 @@ type flight struct {
 	future   raft.ApplyFuture
 }
 
-// Propose appends a command to the log, on whichever node leads the quorum, and returns its result once it is applied
-// here and every watcher has been told, so that what it created can be seen. A refusal of the state machine is an error
-// with a Kafka code, possibly next to a result (see package command). On ErrUnknownOutcome, which also follows a ctx
-// that ends while the command is under way, the command may be applied or not; after any other error of Propose itself
-// it is not.
+// Propose appends a command to the log, on whichever node leads the quorum. It returns the result once this node has
+// applied the command and notified every watcher, so that its effects are visible. If the state machine rejects the
+// command, the error has a Kafka code and may come with a result (see package command).
+//
+// After ErrUnknownOutcome, which is also returned if ctx ends while the command is in flight, the command may or may
+// not be applied. After any other error of Propose itself, it is not applied.
 func (s *Store) Propose(ctx context.Context, cmd command.Command) (any, error) {
 	outcome := s.commit(ctx, cmd)
 	if outcome.index == 0 || errors.Is(outcome.err, ErrUnknownOutcome) {

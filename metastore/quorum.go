@@ -20,8 +20,8 @@ import (
 // quorumPatience is how long Quorum looks for a leader: an election takes two seconds.
 const quorumPatience = 5 * time.Second
 
-// Quorum tells where the metadata quorum stands, on any node: the leader is asked. Without one the answer is what this
-// node knows by itself, and names no leader.
+// Quorum returns the leader's view of the metadata quorum, on any node. If no leader responds, it returns this node's
+// view, without a leader.
 func (s *Store) Quorum(ctx context.Context) (image.Quorum, error) {
 	if s.options.Cluster == nil || s.leads.Load() {
 		return s.ownQuorum()
@@ -71,7 +71,7 @@ func (s *Store) ownQuorum() (image.Quorum, error) {
 	return own, nil
 }
 
-// MayBeLed reports whether so many voters answer that one of them leads, or soon will.
+// MayBeLed reports whether a majority of the voters responds, so that the quorum has a leader or can elect one.
 func (s *Store) MayBeLed(ctx context.Context) bool {
 	if s.options.Cluster == nil {
 		return true
@@ -109,8 +109,9 @@ func withWanted(nodes []image.QuorumNode, wanted []quorum.Voter) []image.QuorumN
 	return nodes
 }
 
-// AddVoter has a node vote on the metadata: it does so once it follows the log and has caught up. With patience the
-// call waits for that, and takes the node back out if it takes longer. Without, the node may as well start tomorrow.
+// AddVoter adds a node to the voters. It starts to vote once it has caught up with the log. If patience is not zero,
+// the call waits that long for it, and removes the node again on a timeout. Otherwise the node may start at any later
+// time.
 func (s *Store) AddVoter(ctx context.Context, id kafka.BrokerID, address string, patience time.Duration) error {
 	state, err := s.quorumToChange(ctx)
 	if err != nil {
@@ -147,8 +148,8 @@ func (s *Store) awaitVote(ctx context.Context, id kafka.BrokerID, patience time.
 	return false
 }
 
-// RemoveVoter takes a node's vote on the metadata away, for good: whatever its settings say, only AddVoter gives it
-// back. The directory is that of the node's metadata, as Quorum shows it.
+// RemoveVoter removes a node from the voters. Only AddVoter can add it again, regardless of its settings. directory is
+// the id of the node's metadata directory, as Quorum returns it.
 func (s *Store) RemoveVoter(ctx context.Context, id kafka.BrokerID, directory kafka.UUID) error {
 	state, err := s.quorumToChange(ctx)
 	if err != nil {

@@ -10,10 +10,9 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Items gives a partition's tier state and the top level of its manifest, in order of offsets, both as of one moment:
-// at least what every command that has been answered made of them. The state is nil if tiering has not begun. A
-// partition that this node does not know is an error, because "not known yet" must not be taken for "nothing is
-// remote".
+// Items returns a partition's tier state and the top level of its manifest, in offset order. Both come from one
+// snapshot, which includes every command that has returned. The state is nil if tiering has not started. An unknown
+// partition is an error, so that "not known yet" is not mistaken for "no remote segments".
 func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items []command.Item, err error) {
 	img := s.Image()
 	_, deleted := img.DeletedPartition(tp)
@@ -39,8 +38,8 @@ func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items [
 	return tier, items, nil
 }
 
-// Garbage lists what is or may be in the bucket and belongs to no log any more, in no particular order. That of a
-// deleted topic is left out: it goes with the topic, or is listed again when the topic is back.
+// Garbage lists the objects that may be in the bucket but no longer belong to a log, in no particular order. It omits
+// those of a deleted topic: they are removed with the topic, or listed again after an undo.
 func (s *Store) Garbage() ([]command.Garbage, error) {
 	var all []command.Garbage
 	img := s.Image()
@@ -75,8 +74,8 @@ func (scan tierScan) deletedTopics() ([]command.DeletedTopic, error) {
 	return all, nil
 }
 
-// Uncollected is the newest command of the metadata log that made garbage which may still be in the bucket: checkpoints
-// that are older list such objects. Uploads that were never committed do not count, as no checkpoint lists them.
+// Uncollected returns the index of the newest command whose garbage may still be in the bucket. Older checkpoints refer
+// to such objects. Uncommitted uploads do not count, because no checkpoint refers to them.
 func (s *Store) Uncollected() (newest uint64, err error) {
 	garbage, err := s.Garbage()
 	if err != nil {

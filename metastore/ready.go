@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// WaitReady returns once this node has applied, and told its watchers of, everything that had been acknowledged when it
-// was asked. A leader asks the other voters first: after a pause, it may not have noticed its successor yet.
+// WaitReady returns once this node has applied, and delivered to its watchers, every command that was acknowledged
+// before the call. A leader first confirms its leadership: after a pause, it may not have noticed its successor yet.
 func (s *Store) WaitReady(ctx context.Context) error {
 	for {
 		changed := s.changed.wait()
@@ -38,8 +38,9 @@ func (s *Store) WaitReady(ctx context.Context) error {
 // vote, so that no disk is the only one to have it.
 func (s *Store) isReady() bool { return s.leads.Load() && !s.founding.Load() }
 
-// ConfirmLeader asks the other voters whether this node leads. If it returns nil, nobody else had led up to the call:
-// what must not be done by two nodes at once, such as a deletion, asks before each time.
+// ConfirmLeader checks with a majority of the voters that this node is the leader. If it returns nil, no other node had
+// taken over before the call. Call it before each action that two nodes must not perform concurrently, such as a
+// deletion.
 func (s *Store) ConfirmLeader() error {
 	term, running := s.reign.Load(), s.raft.Load()
 	leads := func() bool { return s.isReady() && running.State() == raft.Leader && running.CurrentTerm() == term }
@@ -89,8 +90,8 @@ func (s *Store) otherVoters(running *raft.Raft) (others []raft.ServerAddress, ne
 	return others, voters/2 + 1 - (voters - len(others))
 }
 
-// Reign confirms that this node leads, as ConfirmLeader does, and tells in which term. As long as the term stays the
-// same nobody else has led, and this node knows of every command that was acknowledged up to the first call.
+// Reign is like ConfirmLeader, and returns the term. While the term is unchanged, no other node has been the leader,
+// and this node has every command that was acknowledged before the first call.
 func (s *Store) Reign() (term uint64, err error) {
 	term = s.reign.Load()
 	ctx, cancel := context.WithTimeout(s.running, leaderPatience)
@@ -108,7 +109,8 @@ func (s *Store) Reign() (term uint64, err error) {
 	return term, nil
 }
 
-// Waits says what the quorum or this node's part in it waits for; "" if it is complete, or not known yet.
+// Waits describes what the quorum, or this node's membership in it, is waiting for. It returns "" if nothing is pending
+// or the reason is not known yet.
 func (s *Store) Waits() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

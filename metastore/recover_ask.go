@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// VoterState is what came of asking a voter of a cluster that is to be recovered.
+// VoterState is the result of probing a voter before a quorum recovery.
 type VoterState struct {
 	ID      kafka.BrokerID
-	Address string         // "" if nothing says it
+	Address string         // "" if unknown
 	Own     bool           // it is the node itself, which is stopped
 	Leader  kafka.BrokerID // that the voter knows; kafka.NoBroker if it knows none
 	Err     error          // why the voter does not count as alive

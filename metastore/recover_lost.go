@@ -8,16 +8,16 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// MovedPartition is one of which only lost nodes had a copy.
+// MovedPartition is a partition whose replicas were all on lost nodes.
 type MovedPartition struct {
 	Topic     string
 	Partition int32
-	Broker    kafka.BrokerID // where it goes on
-	Tiered    bool           // with what the bucket has; else it begins empty
+	Broker    kafka.BrokerID // its new broker
+	Tiered    bool           // it continues from the bucket; otherwise it starts empty
 }
 
-// Lose takes brokers out that are lost with their disks. Partitions that were on none of the others go on there: with
-// what the bucket has of them, or empty. Without a broker that is left they stay as they are.
+// Lose removes brokers that were lost with their disks. Partitions without a surviving replica are assigned to the
+// remaining brokers, where they continue from the bucket or start empty. If no broker remains, they are unchanged.
 func (r *Recovery) Lose(lost []kafka.BrokerID) (moved []MovedPartition, err error) {
 	err = r.change(func(t *transition) error {
 		for _, id := range lost {

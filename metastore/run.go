@@ -27,7 +27,7 @@ const (
 	commitTimeout = 250 * time.Millisecond
 )
 
-// Run keeps the store going until ctx ends or it fails, and then stops it: what was proposed is still answered.
+// Run runs the store until ctx ends or the store fails, and then stops it. Pending proposals still get a response.
 func (s *Store) Run(ctx context.Context) error {
 	defer s.stop()
 	var telling, connecting sync.WaitGroup

@@ -24,7 +24,7 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// What Propose and WaitReady fail with, besides what the state machine answers.
+// Errors of Propose and WaitReady, in addition to those of the state machine.
 var (
 	// ErrUnknownOutcome: the command may have been applied, may be applied later, or never. Read the state to find out.
 	ErrUnknownOutcome = fmt.Errorf("the outcome of the command is unknown: %w", kafka.RequestTimedOut)
@@ -34,15 +34,15 @@ var (
 	ErrStopped = fmt.Errorf("the metadata store has stopped: %w", kafka.NotController)
 )
 
-// Options say what a store works with.
+// Options configure a Store.
 type Options struct {
 	FS         vfs.FS // of the raft database
 	Dir        string // of the raft database; the state database is elsewhere
 	NodeID     kafka.BrokerID
 	State      *state.DB // stays open when the store is closed
 	Logger     *slog.Logger
-	Registerer prometheus.Registerer // nil: metrics go nowhere
-	Cluster    *Cluster              // nil: the node is alone
+	Registerer prometheus.Registerer // nil registers no metrics
+	Cluster    *Cluster              // nil on a single node
 	// Misconfigured is why Cluster is nil although the settings name other nodes; nil if they name none.
 	Misconfigured error
 	// Snapshots say when the log is truncated; zero means the defaults.
@@ -52,8 +52,8 @@ type Options struct {
 	tuning     tuning // of tests; the zero value: as usual
 }
 
-// Store is the cluster's metadata on this node: Run keeps it going, Propose changes it, Image shows it, Watch follows
-// it. Its methods may be called concurrently.
+// Store is this node's copy of the cluster metadata. While Run is running, Propose changes it, Image reads it and Watch
+// subscribes to its changes. It is safe for concurrent use.
 type Store struct {
 	options   Options
 	db        *state.DB // the raft database
@@ -110,8 +110,8 @@ type Store struct {
 	duties     map[rpc.Kind]rpc.Handler
 }
 
-// Open opens the raft database, checks that it and the state database fit each other, and loads the image. A database
-// without a log is given one with this node as its only voter. Nothing runs before Run.
+// Open opens the raft database, checks that it is consistent with the state database, and loads the image. On a single
+// node, an empty database is bootstrapped with this node as the only voter. Nothing runs until Run is called.
 func Open(options Options) (*Store, error) {
 	s := &Store{
 		options:     options,
@@ -202,7 +202,7 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
-// Trouble is why the raft database has not been able to write for a while, or nil: see state.DB.
+// Trouble returns the error that has kept the raft database from writing for some time, or nil; see state.DB.
 func (s *Store) Trouble() error { return s.db.Trouble() }
 
 func (s *Store) stop() {
@@ -212,15 +212,15 @@ func (s *Store) stop() {
 	})
 }
 
-// Image is the metadata as last told to the watchers. At the start it is what the state database held when the node
-// stopped; it is up to date once WaitReady has returned.
+// Image returns the metadata that was last delivered to the watchers. At startup, that is what the state database held
+// when the node stopped. It is current once WaitReady has returned.
 func (s *Store) Image() *image.Image { return s.shown.Load() }
 
-// Told is the index of the last command that every watcher has dealt with.
+// Told returns the index of the last command that every watcher has processed.
 func (s *Store) Told() uint64 { return s.watchers.told.Load() }
 
-// Watch has tell called with the present image (Delta.Reset) and then with the image after each change, in order, on
-// one goroutine of Run. tell must return soon and must not propose and wait for the answer, which waits for tell.
+// Watch registers tell, which is called with the current image (Delta.Reset) and then after each change, in order, on
+// one goroutine of Run. tell must return promptly. It must not wait for a proposal, because Propose waits for tell.
 func (s *Store) Watch(tell func(*image.Image, image.Delta)) { s.watchers.add(tell) }
 
 func serverID(node kafka.BrokerID) raft.ServerID {

@@ -187,8 +187,8 @@ func (m *Manager) takeTouched() (wanted []assignment, unwanted []kafka.TopicIDPa
 	return wanted, unwanted
 }
 
-// ensure has a task run as it is wanted. One for a new leader epoch takes the place of the old one, and begins when
-// that has ended: two would make the same objects.
+// ensure starts or reconfigures a partition's upload task. After a leader epoch change, the new task waits for the old
+// one to exit. Otherwise both would upload the same segments.
 func (m *Manager) ensure(ctx context.Context, group *sync.WaitGroup,
 	running map[kafka.TopicIDPartition]*runningTask, id kafka.TopicIDPartition, want assignment,
 ) {

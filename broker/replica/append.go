@@ -10,29 +10,29 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// AppendRequest is what a Produce request says about its records.
+// AppendRequest holds the parameters of a Produce request that apply to an append.
 type AppendRequest struct {
 	// Version of the Produce API: it decides which codecs may be used.
 	Version int16
 	// AwaitCommit is set for acks=all: the caller will wait for RequiredOffset.
 	AwaitCommit bool
-	// Guard is what BeginVerification gave for records that may begin a transaction.
+	// Guard is the result of BeginVerification, for records that may start a transaction.
 	Guard VerificationGuard
 }
 
-// Appended says where records went.
+// Appended is the result of an append.
 type Appended struct {
 	BaseOffset int64
 	// LogAppendTime is the broker's time in ms when the topic stamps records itself, else −1.
 	LogAppendTime  int64
 	LogStartOffset int64
-	// RequiredOffset is the high watermark from which on the records survive the loss of any one thing.
+	// RequiredOffset is the high watermark at which the records are committed, and survive any single failure.
 	RequiredOffset int64
-	// LeaderEpoch is that under which the wait for RequiredOffset means these records.
+	// LeaderEpoch is the epoch of the append. In another epoch, RequiredOffset may refer to other records.
 	LeaderEpoch kafka.LeaderEpoch
 }
 
-// ErrNoSpace says that an append was refused because a disk is nearly full.
+// ErrNoSpace means that an append was rejected because a disk is nearly full.
 var ErrNoSpace = storage.ErrNoSpace
 
 // Append validates one producer's records and appends them as leader. The batch is patched in place: records must not

@@ -337,7 +337,7 @@ func (p *Partition) forget() {
 	p.changed()
 }
 
-// LogConfig is what the local log needs of a topic's settings.
+// LogConfig returns the topic settings that apply to the local log.
 func LogConfig(cfg *settings.TopicConfig) storage.Config {
 	segmentMs := cfg.SegmentMs
 	if cfg.CleanupCompact && cfg.MaxCompactionLagMs > 0 { // the active segment is never cleaned (KIP-354)

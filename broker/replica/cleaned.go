@@ -62,8 +62,8 @@ func (c *cleanedReplicas) least(except kafka.BrokerID) int64 {
 	return least
 }
 
-// Cleaned is how far this replica is cleaned, and has been seen by those who keep a view of it: what a follower tells
-// its leader.
+// Cleaned returns the offset up to which this replica is compacted and its coordinator, if any, has read it. A follower
+// reports it to the leader.
 func (p *Partition) Cleaned() int64 {
 	if p.log == nil {
 		return 0
@@ -79,7 +79,7 @@ func (p *Partition) seen() int64 {
 	return p.manager.options.Seen(p.topicPartition)
 }
 
-// CleanerMoved says that the log is cleaned further. The other replicas come to know.
+// CleanerMoved signals that compaction has advanced, so that the other replicas are notified.
 func (p *Partition) CleanerMoved() {
 	if p.Leader() == p.manager.options.BrokerID {
 		p.changed()
@@ -107,12 +107,13 @@ func (c *cleanedReplicas) note(follower kafka.BrokerID, epoch kafka.LeaderEpoch,
 	return moved
 }
 
-// CleanedBesides is how far all replicas but that of a follower are cleaned: what the leader tells it.
+// CleanedBesides returns the lowest cleaned offset of all replicas except one follower. The leader sends it to that
+// follower.
 func (p *Partition) CleanedBesides(follower kafka.BrokerID) int64 {
 	return min(p.Cleaned(), p.cleaned.least(follower))
 }
 
-// OthersCleaned takes note of what the leader of an epoch has told by CleanedBesides.
+// OthersCleaned records the CleanedBesides offset that the leader of an epoch has sent.
 func (p *Partition) OthersCleaned(epoch kafka.LeaderEpoch, offset int64) {
 	p.cleaned.mu.Lock()
 	defer p.cleaned.mu.Unlock()

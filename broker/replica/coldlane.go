@@ -66,8 +66,8 @@ func newColdLane(registerer prometheus.Registerer) *coldLane {
 	return l
 }
 
-// Run serves reads of what is not in memory, and partitions that could not be served at first, until ctx ends. As long
-// as it does not run, such reads are made by whoever finds out.
+// Run serves cold reads, retries partitions that failed to open and maintains the ISRs, until ctx ends. While it is not
+// running, cold reads are made by the goroutine that needs them.
 func (m *Manager) Run(ctx context.Context) error {
 	m.cold.open(true)
 	defer m.cold.open(false)

@@ -12,12 +12,13 @@ import (
 type CommitItem struct {
 	Partition *Partition
 	Offset    int64
-	// LeaderEpoch is that in which the offset was found: under another one other records may have it.
+	// LeaderEpoch is the epoch in which Offset was obtained. In another epoch, it may refer to other records.
 	LeaderEpoch kafka.LeaderEpoch
 }
 
-// Commit waits until records survive the loss of any one thing: acks=all, and every reader that must see what was
-// appended before it asked (ListOffsets latest, a Fetch with no wait, DeleteRecords to the high watermark).
+// Commit is a wait for records to be committed, so that they survive any single failure. It serves acks=all, and
+// requests that must see all earlier appends: ListOffsets for the latest offset, a Fetch without a wait, and
+// DeleteRecords up to the high watermark.
 type Commit struct {
 	items []CommitItem
 	done  chan struct{}
@@ -25,8 +26,7 @@ type Commit struct {
 	expired atomic.Bool
 }
 
-// AwaitCommit starts the wait. It asks the disk for what the partitions have not flushed yet. At the latest after
-// timeout the wait is over.
+// AwaitCommit starts a wait that lasts at most timeout. It requests a flush of the partitions that use group commit.
 func (m *Manager) AwaitCommit(items []CommitItem, timeout time.Duration) *Commit {
 	if settled(items) {
 		return &Commit{items: items, done: m.settled}
@@ -46,8 +46,8 @@ func (m *Manager) AwaitCommit(items []CommitItem, timeout time.Duration) *Commit
 // Done is closed when the wait is over.
 func (c *Commit) Done() <-chan struct{} { return c.done }
 
-// Err tells how the wait ended for item i: nil when it is committed, kafka.RequestTimedOut when the deadline came
-// first, or what became of the partition.
+// Err returns the result for item i: nil if it is committed, kafka.RequestTimedOut if the wait timed out, or the
+// partition's error.
 func (c *Commit) Err(i int) error { return c.items[i].err(c.expired.Load()) }
 
 func (item CommitItem) err(expired bool) error {

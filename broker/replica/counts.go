@@ -5,7 +5,7 @@ import "github.com/firnlog/firn/internal/kafka"
 // Counts are what clients have produced and consumed since the start.
 type Counts struct{ RecordsIn, BytesIn, BytesOut int64 }
 
-// Counts counts for all topics together.
+// Counts returns the totals of all topics.
 func (m *Manager) Counts() Counts {
 	return Counts{m.totals.messagesIn.Load(), m.totals.bytesIn.Load(), m.totals.bytesOut.Load()}
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// MoveTo has a replica go to another log directory of this broker; the one in which it is cancels that. For a partition
-// that is on other brokers only the error is REPLICA_NOT_AVAILABLE, and it begins in that directory if it comes here.
+// MoveTo moves a replica to another log directory of this broker. Naming its current directory cancels a move. If only
+// other brokers have the partition, the error is REPLICA_NOT_AVAILABLE, and a replica that is later assigned here is
+// created in that directory.
 func (m *Manager) MoveTo(tp kafka.TopicPartition, directory kafka.UUID) error {
 	err := m.options.Logs.Move(tp, directory)
 	if errors.Is(err, kafka.UnknownTopicOrPartition) {
@@ -21,7 +22,7 @@ func (m *Manager) MoveTo(tp kafka.TopicPartition, directory kafka.UUID) error {
 	return err
 }
 
-// Futures lists the replicas that are on their way to another log directory.
+// Futures lists the future replicas, which are being moved to another log directory.
 func (m *Manager) Futures() []storage.Future { return m.options.Logs.Futures() }
 
 // moved reports whether a partition begins anew in another directory: the one that it was in is lost. One that is being

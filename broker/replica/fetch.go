@@ -15,19 +15,19 @@ import (
 // before it came. A flush takes milliseconds; a disk that needs longer is not worth holding up a client's loop.
 const flushWait = time.Second
 
-// FetchParams are the bounds of one Fetch request.
+// FetchParams are the parameters of a Fetch request.
 type FetchParams struct {
-	// Session, if there is one, says which partitions are wanted.
+	// Session, if set, determines the partitions to fetch.
 	Session   *Session
 	MaxWait   time.Duration
 	MinBytes  int
 	MaxBytes  int
 	Isolation Isolation
-	// Follower is set where another broker copies the partitions that this one leads.
+	// Follower is set if the request comes from a follower.
 	Follower *Follower
-	// Rack is where a consumer says it is (client.rack), and Listener the name of the one by which it has come.
+	// Rack is the consumer's client.rack, and Listener the name of the listener that it connected to.
 	Rack, Listener string
-	// NoRecords has the fetch answered at once with the borders of the logs: the client is over its quota.
+	// NoRecords completes the fetch immediately, with offsets but no records, because the client has exceeded its quota.
 	NoRecords bool
 }
 
@@ -37,10 +37,11 @@ type Follower struct {
 	Epoch int64 // of its registration, −1 if it was not given
 }
 
-// Fetch is a fetch under way. It is done when enough bytes are there, when something changed that the client must
-// learn, or when its time is over; Results then reads once more, so that the answer is as full as it can be. What is
-// ready never waits for what is cold: as soon as records in memory reach MinBytes, partitions that need the object
-// store or the disk are answered empty, and their records arrive in the cache meanwhile.
+// Fetch is a delayed fetch. It completes when MinBytes are available, when the client must learn of a change, or at its
+// deadline. Results then reads again, to fill the response as far as possible.
+//
+// Records in memory never wait for cold reads. Once they reach MinBytes, partitions that need the disk or the object
+// store return no records, while their reads continue to fill the cache.
 type Fetch struct {
 	manager    *Manager
 	params     FetchParams
@@ -75,9 +76,9 @@ type pendingRead struct {
 	remote bool
 }
 
-// Fetch starts a fetch. ctx is the connection's: when it ends, remote reads are given up. The slices belong to the
-// fetch until Results or Cancel; scratch is memory for the results, which may be of an earlier fetch. With a session
-// partitions is no more than memory, too.
+// Fetch starts a fetch. ctx belongs to the connection, and remote reads are abandoned when it ends. The fetch owns both
+// slices until Results or Cancel. scratch is a buffer for the results, and may be reused from an earlier fetch. With a
+// session, partitions is also only a buffer.
 func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []FetchPartition,
 	scratch []FetchResult,
 ) *Fetch {
@@ -165,7 +166,7 @@ func (f *Fetch) over() {
 	}
 }
 
-// Done is closed when the fetch can be answered; nil means that it already can.
+// Done returns a channel that is closed when the fetch completes, or nil if it completed immediately.
 func (f *Fetch) Done() <-chan struct{} { return f.done }
 
 // Hurry ends the wait of a fetch that has a session. It may be called at any time.
@@ -174,7 +175,7 @@ func (f *Fetch) Hurry() {
 	f.manager.sessions.Check(f.params.Session)
 }
 
-// Partitions are those that Results are about. It is called after Results.
+// Partitions returns the partitions that correspond to the results. Call it after Results.
 func (f *Fetch) Partitions() []FetchPartition { return f.partitions }
 
 // Results returns one result for each partition, in the order of the request. It is called once, after Done; the
@@ -191,7 +192,7 @@ func (f *Fetch) Results() []FetchResult {
 	return f.results
 }
 
-// Cancel gives back what the fetch holds, when nobody will ask for Results any more.
+// Cancel releases the resources of a fetch whose Results will not be called.
 func (f *Fetch) Cancel() {
 	if f.done == nil {
 		releaseAll(f.results)

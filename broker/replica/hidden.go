@@ -42,8 +42,8 @@ func (p *Partition) errAppendHidden() error {
 		kafka.LeaderNotAvailable)
 }
 
-// MoveLogStart moves the log start offset, whoever wants it: a client or retention. The start of a tiered log belongs
-// to the metastore, so it is committed there first, and the records may only be hidden.
+// MoveLogStart advances the log start offset, for DeleteRecords or retention. The metastore owns the start of a tiered
+// log, so it is committed there first, and the records may only be hidden.
 func (p *Partition) MoveLogStart(ctx context.Context, offset int64) error {
 	return p.moveLogStart(ctx, 0, offset, false)
 }

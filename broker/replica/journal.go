@@ -9,15 +9,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Journal is a partition that has the state of a coordinator. Its leader appends to it, in one epoch; every replica
-// reads it.
+// Journal is a partition that stores a coordinator's state. Its leader appends within one leader epoch, and every
+// replica reads it.
 type Journal struct {
 	*Partition
 	epoch kafka.LeaderEpoch
 }
 
-// Journal gives access to the partition as a journal. It can be appended to as long as the broker leads the partition
-// in the present epoch.
+// Journal returns the partition as a journal. Appends succeed only while this broker leads in the current epoch.
 func (p *Partition) Journal() Journal { return Journal{p, p.LeaderEpoch()} }
 
 // Append appends a batch that this broker has made. It asks for the flush at once and returns the offset after the

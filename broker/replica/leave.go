@@ -66,7 +66,7 @@ func (s *leadership) absence() error {
 	return kafka.UnknownTopicOrPartition
 }
 
-// OffsetLag is how many committed offsets this replica lacks, as far as its leader has told.
+// OffsetLag returns how far this replica's log end offset is behind the last high watermark from its leader.
 func (p *Partition) OffsetLag() int64 {
 	if p.log == nil || p.Leader() == p.manager.options.BrokerID {
 		return 0

@@ -21,7 +21,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Options are what a Manager is made of.
+// Options configure a Manager.
 type Options struct {
 	BrokerID kafka.BrokerID
 	Logs     *storage.Manager
@@ -39,28 +39,28 @@ type Options struct {
 	// Propose commits a command to the metadata. Only DeleteRecords on a partition with several replicas needs it.
 	Propose func(ctx context.Context, cmd command.Command) (any, error)
 	Logger  *slog.Logger
-	// FlushByPlaces has the disk waited for as long as the in-sync replicas of a partition are in one place. Without it
-	// the logs keep the policy that they have.
+	// FlushByPlaces makes commits wait for a flush while a partition's ISR is within one failure domain. Otherwise logs
+	// keep their flush policy.
 	FlushByPlaces bool
 	// HeaderOnlyValidation skips the inner records of batches (firn.record.validation=header).
 	HeaderOnlyValidation bool
 	// RemoteFetchMaxWait is how long a fetch waits for the object store although its own wait is shorter
 	// (remote.fetch.max.wait.ms, KIP-1018).
 	RemoteFetchMaxWait func() time.Duration
-	// Registered reports whether an image has the registration of this process. Until then the broker leads nothing that
-	// others have, too: records under a new leader epoch would let a log that has lost its end win an election. Nil: it
-	// always has.
+	// Registered reports whether an image contains the registration of this process. Until then, the broker leads no
+	// replicated partition: records in a new leader epoch would let a log that has lost its tail win an election. Nil
+	// means always registered.
 	Registered func(*image.Image) bool
-	// ChangeISR asks the controller for other in-sync replicas of partitions that this broker leads. The first result has
-	// an answer for each ISR change. It may be nil where each partition has one replica.
+	// ChangeISR sends ISR changes for partitions that this broker leads to the controller. Its first result has an error,
+	// or nil, for each change. It may be nil if no partition is replicated.
 	ChangeISR func(ctx context.Context, changes []command.ISRChange) ([]error, error)
-	// ReplicaLagTimeMax is how long a follower may take to have all that the leader has before it is out of sync
-	// (replica.lag.time.max.ms). It goes with ChangeISR.
+	// ReplicaLagTimeMax returns how long a follower may fail to catch up before it is out of sync
+	// (replica.lag.time.max.ms). ChangeISR requires it.
 	ReplicaLagTimeMax func() time.Duration
-	// Heavy is told of live traffic, and paces readers and followers that are behind. It may be nil.
+	// Heavy is notified of live traffic, and throttles lagging consumers and followers. It may be nil.
 	Heavy *heavy.Budget
-	// ReadByRack sends consumers to a follower in their rack (replica.selector.class, KIP-392). InTouch goes with it, and
-	// reports whether this broker hears what the controller decides.
+	// ReadByRack redirects consumers to a follower in their rack (replica.selector.class, KIP-392). It requires InTouch,
+	// which reports whether this broker is receiving metadata updates.
 	ReadByRack bool
 	InTouch    func() bool
 	// Registerer takes the metrics; nil registers nothing. Series per partition are left out while there are more
@@ -69,17 +69,16 @@ type Options struct {
 	MaxPartitionSeries int
 	// Committed is called when a partition's high watermark has moved; it must return at once. May be nil.
 	Committed func(tp kafka.TopicPartition)
-	// Seen is the offset up to which those who keep a view of a partition have seen its records; math.MaxInt64 where
-	// nobody does. It may be nil.
-	Seen func(tp kafka.TopicPartition) int64
-	// Served is called when partitions are served that could not be at first, without a change of the metadata. May be
+	// Seen returns the offset up to which a coordinator has read a partition, or math.MaxInt64 if none reads it. It may be
 	// nil.
+	Seen func(tp kafka.TopicPartition) int64
+	// Served is called when partitions that had failed to open come online without a metadata change. It may be nil.
 	Served func()
-	// Layers are the broker's settings that topics inherit, those altered at run time from the image included.
+	// Layers returns the broker settings that topics inherit, including the dynamic ones of the image.
 	Layers func(*image.Image) settings.BrokerLayers
 }
 
-// Manager holds the partitions of this broker and follows the cluster metadata: it is told of each change in order.
+// Manager holds the partitions of this broker, and applies metadata changes to them in order.
 type Manager struct {
 	options   Options
 	validator *record.Validator
@@ -118,7 +117,7 @@ type Manager struct {
 	image  *image.Image // the newest that was applied: it also answers for partitions that are not here
 }
 
-// NewManager makes a Manager that knows no partitions yet.
+// NewManager returns a Manager without partitions.
 func NewManager(options Options) *Manager {
 	m := &Manager{
 		options:   options,
@@ -200,15 +199,14 @@ func (m *Manager) Partitions() []*Partition {
 	return all
 }
 
-// Drain answers every waiting fetch with what there is, now and from here on: a node that stops lets its clients go.
-// Waits for the disk go on, since they end by themselves.
+// Drain completes all waiting and future fetches immediately, so that a stopping node releases its clients. Waits for a
+// flush continue, because they end on their own.
 func (m *Manager) Drain() {
 	m.draining.Store(true)
 	m.WakeAll()
 }
 
-// WakeAll lets every waiting operation look again, after something that concerns all partitions, such as a
-// failed log directory.
+// WakeAll rechecks all delayed operations after an event that affects every partition, such as a log directory failure.
 func (m *Manager) WakeAll() {
 	waiting := map[*Session]bool{}
 	for _, p := range m.Partitions() {
@@ -223,7 +221,7 @@ func (m *Manager) WakeAll() {
 	}
 }
 
-// Wake lets who waits for a partition look again, after something that its log alone knows.
+// Wake rechecks a partition's delayed operations after an event in its log.
 func (m *Manager) Wake(tp kafka.TopicPartition) {
 	if p, err := m.Partition(tp); err == nil {
 		p.changed()
@@ -231,8 +229,8 @@ func (m *Manager) Wake(tp kafka.TopicPartition) {
 	}
 }
 
-// Apply follows the metadata from one image to the next. It is called in order, by one goroutine, and returns when
-// this broker serves what the image says: a topic is answered as created only after its logs exist.
+// Apply applies a metadata change. One goroutine calls it, in order. It returns once this broker serves the new image,
+// so that a topic is reported as created only after its logs exist.
 func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()

@@ -281,7 +281,7 @@ func (p *Partition) countAppend(summary record.Summary, bytes int, err error) {
 	}
 }
 
-// CountFetch counts one partition of a Fetch answer that has been sent.
+// CountFetch counts one partition of a Fetch response that has been sent.
 func (p *Partition) CountFetch(result *FetchResult) {
 	for counts := p.counts; counts != nil; counts = counts.all {
 		counts.fetchRequests.Add(1)

@@ -12,16 +12,16 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Referral says why a consumer is sent to another replica, and gets no records here (KIP-392).
+// Referral is the reason why a consumer gets a preferred read replica instead of records (KIP-392).
 type Referral uint8
 
 const (
-	// NoReferral has the consumer stay.
+	// NoReferral keeps the consumer on this replica.
 	NoReferral Referral = iota
-	// ToRack sends it from the leader to a follower in its rack, at once.
+	// ToRack immediately redirects it from the leader to a follower in its rack.
 	ToRack
-	// ToLeader sends it back. That does not end the wait of a fetch: two brokers that disagree about the ISR would pass
-	// the consumer to and fro as fast as it can ask.
+	// ToLeader redirects it to the leader. This does not complete the fetch early: two brokers that disagree about the ISR
+	// would otherwise redirect the consumer in a tight loop.
 	ToLeader
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// RemoteLog is the part of a tiered partition that lies in the object store, as this package needs it.
+// RemoteLog provides access to the remote segments of tiered partitions.
 type RemoteLog interface {
 	// StartRead begins a read and returns at once; done is called exactly once, from a worker. Cancelling ctx gives
 	// up the wait, not the download.

@@ -7,13 +7,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Session is a set of partitions that one client fetches again and again (KIP-227). It knows which of them may have
-// something for the client, so that a fetch costs what has changed, and not what is followed: of ten thousand
-// partitions nearly all are quiet. The zero value is an empty session.
+// Session is an incremental fetch session (KIP-227). It tracks which partitions may have new data, so that the cost of
+// a fetch depends on the number of changed partitions: in a large session, nearly all are idle. The zero value is an
+// empty session.
 //
-// A subscription stands in the queue from the moment on at which its partition changes, or the client asks for another
-// offset, until a fetch has found nothing in it that the client does not know. The queue is also the order in which
-// partitions get their share of an answer.
+// A subscription is queued when its partition changes or the client requests another offset, and stays queued until a
+// fetch finds nothing new for the client. Partitions get their share of a response in queue order.
 type Session struct {
 	waiting  atomic.Int32 // fetches under way, for whose sake the disk is asked at once
 	follower atomic.Bool  // another replica fetches, which waits for the end of the log and not for what is committed
@@ -31,7 +30,7 @@ type Session struct {
 
 // Subscription is one partition of a session.
 type Subscription struct {
-	// Owner is what the client of this package knows the subscription by.
+	// Owner is the caller's own data for the subscription.
 	Owner any
 
 	session *Session
@@ -42,8 +41,8 @@ type Subscription struct {
 	place   int  // in the partition's subscribers, and guarded by their lock
 }
 
-// Want adds a subscription, or changes what is wanted of it: offset, epochs and size. Which partition it is Resolve
-// finds out. The session may not be in use by another call that changes it.
+// Want adds a subscription, or updates its offset, epochs and size limit. Resolve looks up its partition. It must not
+// run concurrently with another call that modifies the session.
 func (s *Session) Want(sub *Subscription, wanted FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,8 +55,8 @@ func (s *Session) Want(sub *Subscription, wanted FetchPartition) {
 	sub.enqueue()
 }
 
-// Resolve finds the partitions of subscriptions that have none, or one that was deleted, as a topic may have been
-// created, or deleted and created again, while the session lives. The rule for Want holds here, too.
+// Resolve looks up the partitions of subscriptions that have none or a deleted one, because topics can be created or
+// recreated during a session. It has the same concurrency rule as Want.
 func (s *Session) Resolve(find func(*Subscription) (*Partition, error)) {
 	s.mu.Lock()
 	stale := s.stale[:0]
@@ -83,7 +82,8 @@ func (s *Session) Resolve(find func(*Subscription) (*Partition, error)) {
 	s.stale = stale
 }
 
-// Withhold has a subscription answered with an error until Resolve finds its partition again. The rule for Want holds.
+// Withhold makes a subscription return an error until Resolve finds its partition again. It has the same concurrency
+// rule as Want.
 func (s *Session) Withhold(sub *Subscription, err error) {
 	sub.unfollow()
 	s.mu.Lock()
@@ -101,8 +101,8 @@ func (s *Session) Forget(sub *Subscription) {
 	sub.gone = true
 }
 
-// Close says that no partition may be followed any more; the subscriptions are forgotten one by one. A fetch that waits
-// meanwhile ends at its deadline.
+// Close prevents new subscriptions to partitions. The caller removes the existing ones with Forget. A fetch that is
+// still waiting completes at its deadline.
 func (s *Session) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,8 +144,8 @@ func (sub *Subscription) asOfNow() FetchPartition {
 	return wanted
 }
 
-// Settle takes out of the queue what has nothing more for the client than it was told, and lets what was served stand
-// behind the others: with a small max_bytes nobody starves. results are the answers for the partitions of a fetch.
+// Settle updates the queue with the results of a fetch. It removes the partitions that have nothing new, and moves
+// those that returned records to the back, so that none starves under a small max_bytes.
 func (s *Session) Settle(partitions []FetchPartition, results []FetchResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -125,7 +125,7 @@ func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteR
 	return pending.result, pending.err
 }
 
-// Wake has the conditions of AwaitCondition evaluated again.
+// Wake reevaluates the conditions of AwaitCondition.
 func (q Queue) Wake() { q.manager.waiters.Check(q.Partition) }
 
 // AwaitCondition waits until holds returns true, ctx ends or the timeout passes. holds is called whenever one of the

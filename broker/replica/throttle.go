@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Traffic are the limits on replication and on reads of the object store.
+// Traffic returns the quotas for replication and for reads from the object store.
 func (m *Manager) Traffic() *quota.Traffic { return &m.traffic }
 
 // throttled says in which roles the traffic of a replica counts against the broker's limits (KIP-73). Only a follower

@@ -11,17 +11,17 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// VerificationGuard is that of the log: see storage.Log.BeginVerification.
+// VerificationGuard is an alias; see storage.Log.BeginVerification.
 type VerificationGuard = storage.VerificationGuard
 
-// TransactionStart is that of the log.
+// TransactionStart is an alias; see storage.TransactionStart.
 type TransactionStart = storage.TransactionStart
 
-// NoGuard is the guard of records for which nobody has to be asked.
+// NoGuard is the guard of records that need no verification.
 const NoGuard = storage.NoGuard
 
-// BeginVerification reports whether the transaction coordinator must be asked before the records may be appended, and
-// gives the guard to append them with; NoGuard if not.
+// BeginVerification returns the guard for records that the transaction coordinator must verify before the append, or
+// NoGuard if they need no verification.
 func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err == nil && state.linked() {
@@ -33,7 +33,7 @@ func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard
 	return log.BeginVerification(start), nil
 }
 
-// EndVerification takes the coordinator's answer. refused says that the records may not be appended, now or later.
+// EndVerification records the coordinator's response. rejected means that the records can never be appended.
 func (p *Partition) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	if log, err := p.leaderLog(kafka.NoLeaderEpoch); err == nil {
 		log.EndVerification(producerID, epoch, guard, rejected)
@@ -52,10 +52,10 @@ type Marker struct {
 	TransactionVersion int8
 }
 
-// WriteMarkers appends markers and waits until they are committed, at most for the timeout. It answers each with nil or
-// an error that carries Kafka's code: UNKNOWN_TOPIC_OR_PARTITION, INVALID_PRODUCER_EPOCH for one that comes late,
-// TRANSACTION_COORDINATOR_FENCED, CONCURRENT_TRANSACTIONS while the producer has a LostMarker, and those of any append
-// with acks=all. To write a marker again does no harm. When ctx ends first, what is not committed has its error.
+// WriteMarkers appends transaction markers and waits up to timeout for them to be committed. For each it returns nil or
+// an error with a Kafka code: UNKNOWN_TOPIC_OR_PARTITION, INVALID_PRODUCER_EPOCH for a late marker,
+// TRANSACTION_COORDINATOR_FENCED, CONCURRENT_TRANSACTIONS while the producer has a LostMarker, or any error of an
+// append with acks=all. Retrying a marker is safe. If ctx ends first, all appended markers get its error.
 func (m *Manager) WriteMarkers(ctx context.Context, markers []Marker, timeout time.Duration) []error {
 	appended := m.AppendMarkers(markers, timeout)
 	select {
@@ -76,7 +76,7 @@ type AppendedMarkers struct {
 	commit  *Commit
 }
 
-// AppendMarkers appends markers. The wait for their commit is over after the timeout at the latest.
+// AppendMarkers appends transaction markers, and starts a wait of at most timeout for their commit.
 func (m *Manager) AppendMarkers(markers []Marker, timeout time.Duration) *AppendedMarkers {
 	appended := &AppendedMarkers{errs: make([]error, len(markers))}
 	var waits []CommitItem
@@ -95,7 +95,7 @@ func (m *Manager) AppendMarkers(markers []Marker, timeout time.Duration) *Append
 // Done is closed when the wait is over.
 func (a *AppendedMarkers) Done() <-chan struct{} { return a.commit.Done() }
 
-// Errs tells what has become of each marker, as WriteMarkers does, once the wait is over.
+// Errs returns the result of each marker, as WriteMarkers does. Call it after Done is closed.
 func (a *AppendedMarkers) Errs() []error {
 	for n, i := range a.waiting {
 		a.errs[i] = a.commit.Err(n)
@@ -143,8 +143,8 @@ type OpenTransaction struct {
 	CoordinatorEpoch int32 // of the producer's last marker; −1 without one
 }
 
-// OpenTransactions are those of the partitions that this broker leads, where they hold up readers of committed records.
-// Those whose outcome is in the remote segments are left out: see LostMarkers.
+// OpenTransactions returns the open transactions of led partitions whose last stable offset is below the high
+// watermark. It omits linked partitions, and transactions whose outcome is in the remote segments: see LostMarkers.
 func (m *Manager) OpenTransactions() (open []OpenTransaction) {
 	for _, p := range m.Partitions() {
 		log, state, err := p.leading(kafka.NoLeaderEpoch)

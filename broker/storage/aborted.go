@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AbortedTransactions lists the aborted transactions that overlap [start, end), by their first offsets: readers of
-// committed data leave their records out. The end is at or below the last stable offset, so that every transaction in
-// the range is decided; its marker may lie in a later segment.
+// AbortedTransactions returns the aborted transactions that overlap [start, end), ordered by first offset, so that
+// read_committed consumers can skip their records. end must not exceed the last stable offset, so that every
+// transaction in the range is decided. Its marker may be in a later segment.
 func (l *Log) AbortedTransactions(start, end int64) ([]AbortedTransaction, error) {
 	for {
 		found, err := l.abortedTransactions(start, end)

@@ -11,8 +11,8 @@ import (
 // state database has the directory to which each log belongs. So this is told from a folder that somebody has removed,
 // which must not look like an empty log; also if the broker crashes before the partition has begun anew.
 
-// GiveUp lets go of a log that belongs to another directory from now on. It is renamed to a stray directory, which an
-// erasure can remove. The files in a failed log directory stay as they are.
+// GiveUp discards a log whose replica is now assigned to another log directory. It is renamed to a stray directory,
+// which an erasure can remove. Files in a failed log directory are left unchanged.
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
 	l, unopened := m.logs[tp], m.offline[tp]

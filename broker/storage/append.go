@@ -9,12 +9,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AppendOptions say in whose name a batch is appended.
+// AppendOptions are the parameters of a leader's append.
 type AppendOptions struct {
 	LeaderEpoch kafka.LeaderEpoch
 	AppendedAt  int64 // the broker's clock, ms since 1970
 	Origin      Origin
-	// Guard is what BeginVerification gave for a batch with which a transaction may begin.
+	// Guard is the result of BeginVerification, for a batch that may start a transaction.
 	Guard VerificationGuard
 	// TransactionVersion is the transaction.version that a marker was written under.
 	TransactionVersion int8
@@ -24,14 +24,14 @@ type AppendOptions struct {
 	Ceiling int64
 }
 
-// AppendInfo says where a batch is in the log.
+// AppendInfo is the result of an append.
 type AppendInfo struct {
 	BaseOffset int64
 	LastOffset int64
 	EndOffset  int64 // LastOffset+1: the high watermark that commits the batch
 	Duplicate  bool  // the batch had been appended before, at these offsets; nothing was written
-	// LogAppendTime is of the batch, under message.timestamp.type=LogAppendTime; −1 under CreateTime. Of a duplicate it
-	// is the largest timestamp of the original under both, as Kafka answers it.
+	// LogAppendTime is the batch's timestamp under message.timestamp.type=LogAppendTime, and −1 under CreateTime. For a
+	// duplicate it is the original's largest timestamp under either type, as in Kafka.
 	LogAppendTime  int64
 	LogStartOffset int64
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Copy names a copy of a log that the log cleaner looks after. Each is cleaned by itself.
+// Copy selects the local or the remote copy of a log. The log cleaner compacts each independently.
 type Copy int
 
 // The copies.
@@ -18,26 +18,25 @@ const (
 // String names the copy.
 func (c Copy) String() string { return [copies]string{"local", "remote"}[c] }
 
-// Cleaned is how far the log cleaner has come with one copy.
+// Cleaned is the log cleaner's progress in one copy.
 type Cleaned struct {
-	// Offset is the first one that no pass has looked at yet: what is below it holds each key once, but for what must not
-	// go yet.
+	// Offset is the first dirty offset. Below it each key occurs once, except in records that must be retained for now.
 	Offset int64
 	Left   Leftovers
 }
 
-// Leftovers are what a pass has left below its end and a later one may take away although nothing is dirty: tombstones,
-// and markers of transactions without records. Where nobody knows, all fields are 0, and a pass finds out.
+// Leftovers describe what a later pass may remove from the clean part even if nothing is dirty: tombstones, and markers
+// of transactions without records. All fields are 0 if that is unknown, and the next pass computes them.
 type Leftovers struct {
-	// FirstDue and LastDue are when the first and the last one of them may go, in ms since 1970; math.MaxInt64 without
-	// one.
+	// FirstDue and LastDue are the earliest and the latest time at which one can be removed, in Unix milliseconds, or
+	// math.MaxInt64 if there is none.
 	FirstDue, LastDue int64
-	// Held is where the first one ends whose time does not run yet, since another copy is not cleaned so far;
-	// math.MaxInt64 without one.
+	// Held is the end offset of the first one whose retention has not started, because another copy is not compacted that
+	// far. It is math.MaxInt64 if there is none.
 	Held int64
 }
 
-// Cleaned tells how far a copy is cleaned: not at all is up to where it begins.
+// Cleaned returns the log cleaner's progress in a copy. The offset is at least the start offset of that copy.
 func (l *Log) Cleaned(of Copy) Cleaned {
 	cleaned := l.cleaned.Load()[of]
 	start := l.logStart.Load()
@@ -48,7 +47,7 @@ func (l *Log) Cleaned(of Copy) Cleaned {
 	return cleaned
 }
 
-// SetCleaned notes how far a pass over a copy has come. A truncation lowers it.
+// SetCleaned records the log cleaner's progress in a copy. A truncation lowers it.
 func (l *Log) SetCleaned(of Copy, cleaned Cleaned) error {
 	release := l.holdSegments() // a truncation must not come in between
 	defer release()
@@ -61,7 +60,7 @@ func (l *Log) SetCleaned(of Copy, cleaned Cleaned) error {
 	return l.saveCleaned(&all)
 }
 
-// ForgetCleaned says that a copy is given up: one that comes in its place is cleaned from its begin.
+// ForgetCleaned resets the progress of a discarded copy, so that its replacement is compacted from the start.
 func (l *Log) ForgetCleaned(of Copy) error {
 	if l.cleaned.Load()[of] == (Cleaned{}) {
 		return nil
@@ -144,7 +143,7 @@ func parseOldCleaned(data []byte) (int64, error) {
 	return int64(binary.BigEndian.Uint64(data[1:])), nil
 }
 
-// LastRecord is the end of what a producer has written to a log.
+// LastRecord describes a producer's last write to a log.
 type LastRecord struct {
 	LastDataOffset int64 // of its last record; −1 if only its epoch is known
 	Epoch          int16
@@ -153,8 +152,8 @@ type LastRecord struct {
 	AppendedAt      int64 // broker time in ms
 }
 
-// LastRecordsOfProducers are those of the producers that are remembered, by producer id: the cleaner leaves their
-// batches, even without records, so that the state of producers can be made from the log.
+// LastRecordsOfProducers returns the last write of each known producer, by producer id. The log cleaner retains those
+// batches, even if they are empty, so that the producer state can be rebuilt from the log.
 func (l *Log) LastRecordsOfProducers() map[int64]LastRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Config is what a topic's settings ask of one log. It can change while the log is in use (Log.SetConfig).
+// Config holds the topic settings that apply to a log. Log.SetConfig changes it while the log is in use.
 type Config struct {
 	SegmentBytes       int64 // segment.bytes; 0 = Kafka's default of 1 GiB
 	SegmentMs          int64 // segment.ms, of record time; 0 = Kafka's default of seven days
@@ -47,17 +47,17 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// FlushPolicy says when appended records become durable without anybody asking for it.
+// FlushPolicy determines when appended records are flushed without an explicit request.
 type FlushPolicy int32
 
 const (
-	// FlushGroup flushes what was appended at the latest after 10 ms or 1 MiB, and as soon as somebody waits; the high
+	// FlushGroup is group commit: it flushes after at most 10 ms or 1 MiB, or as soon as a request waits. The high
 	// watermark never passes the flushed offset.
 	FlushGroup FlushPolicy = iota
-	// FlushOS leaves writing back to the operating system, as Kafka does: replication is the durability. Segments are
-	// still flushed when they are sealed, so that start-up stays bound to the active ones.
+	// FlushOS leaves writeback to the operating system and relies on replication for durability, as Kafka does. Segments
+	// are still flushed when they are sealed, so that recovery at startup is limited to the active ones.
 	FlushOS
-	// FlushSoon flushes what was appended within a second, and nobody waits for that: others have it, too.
+	// FlushSoon flushes within a second. Commits do not wait for it, because other replicas have the records.
 	FlushSoon
 )
 
@@ -85,8 +85,8 @@ type Store interface {
 	Scan(prefix []byte, visit func(key, value []byte) error) error
 }
 
-// RecoveryCut tells what recovery after an unclean stop threw away: bytes at or above the flushed offset, which
-// nobody was promised.
+// RecoveryCut describes what recovery truncated after an unclean shutdown: data at or above the flushed offset, which
+// was never reported as durable.
 type RecoveryCut struct {
 	TopicPartition  kafka.TopicPartition
 	Offset          int64  // the log end offset after the cut
@@ -97,13 +97,13 @@ type RecoveryCut struct {
 	Reason          string
 }
 
-// Events are told what happens to logs; each func is optional. They are called without locks held, from the goroutine
-// on which it happened, and must not block.
+// Events are optional callbacks. They run on the goroutine that caused the event, with no locks held, and must not
+// block.
 type Events struct {
 	SegmentRolled   func(tp kafka.TopicPartition, baseOffset int64)
 	RecoveryCut     func(cut RecoveryCut)
 	IndexRebuilt    func(segment string, reason error)
 	LogOffline      func(tp kafka.TopicPartition, err error)
-	LogDamaged      func(tp kafka.TopicPartition) // it serves, but for a segment
+	LogDamaged      func(tp kafka.TopicPartition) // a segment is corrupt, but the log is online
 	DirectoryFailed func(dir string, err error)
 }

@@ -17,8 +17,8 @@ import (
 // A damaged log is replaced by an empty one, which copies another replica. That one may turn out to be damaged in
 // another place. So the folder stays, under another name, until the new log is in sync.
 
-// Damage says why the log ought to be replaced: it is offline, or a segment is damaged or missing. It is nil for a
-// sound log, and where the whole directory has failed.
+// Damage returns why the log should be replaced: it is offline, or a segment is corrupt or missing. It returns nil for
+// a healthy log, and if the whole log directory has failed.
 func (l *Log) Damage() error {
 	if l.dir().err() != nil {
 		return nil
@@ -44,7 +44,7 @@ func (l *Log) Damage() error {
 	return nil
 }
 
-// Offline reports whether a partition's log serves nothing, although its log directory works.
+// Offline reports whether a partition's log is offline although its log directory is online.
 func (m *Manager) Offline(tp kafka.TopicPartition) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -147,7 +147,7 @@ func (m *Manager) sizeOf(folder string) (size int64) {
 	return size
 }
 
-// Repaired says that the log of a partition has all that the other replicas have: the damaged one before it goes.
+// Repaired deletes the corrupt log that a partition's log has replaced. Call it once the replica has caught up.
 func (m *Manager) Repaired(tp kafka.TopicPartition, id kafka.TopicID) {
 	dir, name := m.takeDamaged(tp, id)
 	if dir == nil {

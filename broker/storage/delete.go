@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Delete takes a log out of service at once and moves its folder aside; Run removes it after file.delete.delay.ms.
-// The log of a deleted topic is parked instead if Deletion says so.
+// Delete closes a log and renames its directory, which Run removes after file.delete.delay.ms. The log of a deleted
+// topic is parked instead if Deletion requires it.
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
 	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, delay time.Duration) error {
 		m.Repaired(tp, id)
@@ -77,7 +77,7 @@ func (l *Log) leave() time.Duration {
 	return l.retire()
 }
 
-// DeleteAll is Delete for many logs, side by side. The errors, or nil, are in the order of the partitions.
+// DeleteAll deletes several logs concurrently, like Delete. It returns an error, or nil, for each partition in order.
 func (m *Manager) DeleteAll(partitions []kafka.TopicPartition) []error {
 	errs := make([]error, len(partitions))
 	var group errgroup.Group

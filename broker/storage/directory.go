@@ -18,7 +18,7 @@ import (
 // Directory is one of log.dirs.
 type Directory struct {
 	Path string
-	// ID is what meta.properties must say; zero takes what it says, or a new one for a new directory.
+	// ID is the id that meta.properties must contain. Zero accepts any id, and generates one for a new directory.
 	ID kafka.UUID
 }
 
@@ -124,8 +124,8 @@ func (d *directory) checkReserve(size int, now int64) error {
 	return d.space.take(env, int64(size), now)
 }
 
-// RoomForLogs says why no new log should be made: the reserve, which is for such things, has been used up by three
-// quarters, by others than us. A log that cannot be written to when it is made would be offline until the next start.
+// RoomForLogs returns an error if no log should be created, because other writers have used three quarters of a disk's
+// reserve. A log that cannot be written at its creation would be offline until the next start.
 func (m *Manager) RoomForLogs() error {
 	env := m.env
 	if env.reserve <= 0 {

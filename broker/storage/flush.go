@@ -26,8 +26,8 @@ const soonFlushBytes = 4 << 20
 // when it is sealed; a crash in between costs nothing, because the active segment is read again anyway.
 const minIndexWrite = 4 << 10
 
-// RequestFlush says that somebody waits for what has been appended so far. Requests that come while a flush is under
-// way share the next one.
+// RequestFlush schedules a flush of all appended records, and does not wait for it. Requests that arrive during a flush
+// share the next one.
 func (l *Log) RequestFlush() {
 	if l.flushedOffset.Load() < l.endOffset.Load() {
 		l.at.Load().request()
@@ -57,8 +57,8 @@ func (l *Log) scheduleFlush() {
 	l.at.Load().schedule(time.Now().Add(delay))
 }
 
-// Flush makes everything that had been appended when it was called durable. A failure takes the whole log directory
-// offline: after it nobody can know what is on disk, and asking again would get a lie for an answer.
+// Flush makes all records durable that were appended before the call. A failed sync takes the whole log directory
+// offline: the contents of the disk are then unknown, and a retry could falsely report success.
 func (l *Log) Flush() error {
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()

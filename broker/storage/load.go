@@ -19,10 +19,10 @@ type Known func(tp kafka.TopicPartition, id kafka.TopicID) (Config, bool)
 
 // LoadResult is what Load found.
 type LoadResult struct {
-	Clean   bool         // every directory had been left by a clean stop
-	LeftIn  int64        // the broker epoch of that stop; −1 if it is not known, or another one for each directory
-	Strays  []string     // folders of unknown topics, under their new names
-	Offline []OfflineLog // logs that exist and cannot serve
+	Clean   bool         // every directory was shut down cleanly
+	LeftIn  int64        // the broker epoch at that shutdown; −1 if it is unknown or the directories disagree
+	Strays  []string     // directories of unknown topics, under their new names
+	Offline []OfflineLog // logs that could not be opened
 	// Truncated reports that recovery removed more from a log than a killed process can leave incomplete, at this
 	// start or an earlier one since the last SetBrokerEpoch.
 	Truncated bool
@@ -34,9 +34,9 @@ type LoadResult struct {
 // matter of the disk rather than of processors.
 const loadWorkers = 8
 
-// Load opens all logs in the directories and recovers those that were not left cleanly. It must not be called before
-// all committed metadata is known: the folder of a topic that is unknown is put aside. A log that cannot be opened
-// is reported, and the others serve.
+// Load opens all logs, and recovers those that were not shut down cleanly. Call it only once all committed metadata is
+// known, because it renames the directories of unknown topics as strays. A log that cannot be opened is reported, and
+// does not affect the others.
 func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 	result := LoadResult{Clean: true, LeftIn: -1}
 	saved, err := loadSavedLogs(m.env.store)

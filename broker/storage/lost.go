@@ -18,7 +18,7 @@ import (
 // Committed records that the elected leader lacks, or that are corrupt, may have no other copy. They are kept in a
 // directory beside the log, which only the operator or an erasure deletes.
 
-// LostRecords is such a directory.
+// LostRecords is a directory of records that were removed from a log, and are kept for the operator.
 type LostRecords struct {
 	Topic string // a long name may be shortened
 	Path  string

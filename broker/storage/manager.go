@@ -22,42 +22,42 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// ManagerOptions are what a manager of logs needs.
+// ManagerOptions configure a Manager.
 type ManagerOptions struct {
 	FS    vfs.FS
 	Dirs  []Directory
-	Owner Owner // whose the directories must be
+	Owner Owner // that the directories must belong to
 	Store Store
-	// SyncStore makes everything that has been set in the Store durable. It is called with each second's checkpoints, and
-	// before files are removed that the Store must then not believe in. Nil says that Set is durable when it returns.
+	// SyncStore makes all writes to Store durable. It is called with the checkpoints of every second, and before deleting
+	// files that Store must no longer refer to. Nil means that Set is durable on return.
 	SyncStore    func() error
 	Policy       FlushPolicy // of new logs; Log.SetPolicy changes it for one
 	ReserveBytes int64       // firn.log.dirs.reserve.bytes; 0 = none
-	// MetadataDir is where the databases lie: the reserve holds there, too. MetadataFull tells, if it is not nil, that
-	// they have found their disk full.
+	// MetadataDir is the directory of the databases, where the reserve also applies. MetadataFull, which may be nil,
+	// reports whether they have run out of disk space.
 	MetadataDir        string
 	MetadataFull       func() bool
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0 = Kafka's default of a day
 	MaxOpenFiles       int           // descriptors of sealed segments; 0 = 1024
 	MaxOpenIndexes     int           // sealed segments with mapped indexes, two maps each; 0 = 1024
-	// Remote tells which range of a tiered partition the bucket has: what is missing on disk there is read from the
-	// bucket. Nil says that nothing is tiered.
+	// Remote returns the remote offsets of a tiered partition, which are read from the bucket if they are missing on disk.
+	// Nil means that no partition is tiered.
 	Remote func(id kafka.TopicIDPartition) (remote RemoteRange, tiered bool)
-	// Assigned is the id of the directory in which a partition belongs where it lies in two: it has begun anew while the
-	// other one was lost. Nil, or zero, says that nobody knows.
+	// Assigned returns the id of the correct log directory for a partition that is found in two, because it was recreated
+	// while one was offline. Nil, or a zero id, means unknown.
 	Assigned func(id kafka.TopicIDPartition) kafka.UUID
-	// Expected is the id of the directory that the metadata names, at any feature level. A log that Load finds only in
-	// another one is served there. Nil says that nobody knows.
+	// Expected returns the id of the log directory in the metadata, at any feature level. A log that Load finds only in
+	// another one is served from there. Nil means unknown.
 	Expected func(id kafka.TopicIDPartition) kafka.UUID
-	// Deleted reports whether a replica that Load does not know was deleted, or has moved away: its log goes, and is not
-	// put aside. Nil says that nobody knows.
+	// Deleted reports whether a replica that is unknown to Load was deleted or reassigned. Its log is then deleted instead
+	// of kept as a stray. Nil means unknown.
 	Deleted func(id kafka.TopicIDPartition) bool
-	// Deletion tells what has become of a partition's topic, if it was deleted. Nil says that no log is ever parked.
+	// Deletion returns the deletion state of a partition's topic. If it is nil, no log is parked.
 	Deletion func(id kafka.TopicIDPartition) Deletion
-	// Recalls says that RunRecalls is going to run. A log that begins anew behind what the bucket has takes no records
-	// before it has been told of them. Without it such a log knows nothing of them.
+	// Recalls is set if RunRecalls will run. A log that restarts after remote segments then rejects appends until it has
+	// read their leader epochs and producer state. Otherwise it starts without them.
 	Recalls bool
-	// Heavy paces those who read or rewrite whole segments, and the removal of their files. It may be nil.
+	// Heavy throttles reads and rewrites of whole segments, and the removal of their files. It may be nil.
 	Heavy      *heavy.Budget
 	Now        func() time.Time // the wall clock; nil: time.Now
 	Events     *Events          // Subscribe replaces them
@@ -125,7 +125,7 @@ type removal struct {
 	at     time.Time
 }
 
-// NewManager locks the log directories and checks whose they are. Logs are opened by Load.
+// NewManager locks the log directories and checks their owner. Load opens the logs.
 func NewManager(opts ManagerOptions) (*Manager, error) {
 	if len(opts.Dirs) == 0 {
 		return nil, errors.New("no log directory is configured")
@@ -232,13 +232,13 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	return env, nil
 }
 
-// DirectoryState is a log directory, and why it does not serve.
+// DirectoryState is a log directory, with the error that took it offline, if any.
 type DirectoryState struct {
 	Directory
 	Err error
 }
 
-// Directories are the log directories with their ids. The id of one that never served is zero.
+// Directories returns the log directories. One that has never been online has a zero id.
 func (m *Manager) Directories() []DirectoryState {
 	dirs := make([]DirectoryState, 0, len(m.dirs))
 	for _, dir := range m.dirs {
@@ -260,7 +260,7 @@ func (m *Manager) Log(tp kafka.TopicPartition) (*Log, error) {
 	return nil, fmt.Errorf("this broker has no log for %s: %w", tp, kafka.UnknownTopicOrPartition)
 }
 
-// SetBrokerEpoch says under which epoch the broker is registered. The next start learns it if this one ends in order.
+// SetBrokerEpoch sets the epoch of the broker's registration. A clean shutdown saves it for the next start.
 func (m *Manager) SetBrokerEpoch(epoch int64) {
 	m.brokerEpoch.Store(epoch)
 	m.clearTruncated() // the registration has reported it
@@ -293,8 +293,8 @@ func (m *Manager) OfflineLogs() []OfflineLog {
 	return slices.Collect(maps.Values(m.offline))
 }
 
-// Subscribe has the parts above the logs told what happens in them. It comes after Load and before Run: those parts
-// find what has happened by then when they look at the logs.
+// Subscribe sets the event callbacks. Call it after Load and before Run. Earlier events are not replayed, so
+// subscribers must inspect the logs.
 func (m *Manager) Subscribe(events Events) { m.env.events = events }
 
 // Run flushes, checkpoints and removes deleted folders until ctx is done.
@@ -404,8 +404,8 @@ func (m *Manager) removeDue(now time.Time) (next time.Time, found bool) {
 	return next, found
 }
 
-// Close flushes and checkpoints all logs, leaves the sign of a clean stop, and releases the directories. Appends have
-// ended, and so has Run.
+// Close flushes and checkpoints all logs, writes the clean shutdown markers and unlocks the directories. All appends
+// and Run must have returned.
 func (m *Manager) Close() error {
 	m.mu.Lock()
 	if m.closed {

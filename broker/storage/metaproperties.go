@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Owner is whose data a directory holds.
+// Owner identifies the cluster and node that a directory belongs to.
 type Owner struct {
 	ClusterID kafka.UUID
 	NodeID    kafka.BrokerID
@@ -27,7 +27,7 @@ type MetaProperties struct {
 
 const metaPropertiesVersion = "1"
 
-// ReadMetaProperties reads the meta.properties of a directory; fs.ErrNotExist says that there is none.
+// ReadMetaProperties reads a directory's meta.properties. It returns fs.ErrNotExist if there is none.
 func ReadMetaProperties(fsys vfs.FS, dir string) (MetaProperties, error) {
 	name := path.Join(dir, metaPropertiesName)
 	data, err := vfs.ReadFile(fsys, name)
@@ -70,12 +70,12 @@ func (m MetaProperties) encode() []byte {
 		metaPropertiesVersion, m.ClusterID, m.NodeID, m.DirectoryID)
 }
 
-// WriteMetaProperties makes the meta.properties of a directory, durably.
+// WriteMetaProperties durably writes a directory's meta.properties.
 func WriteMetaProperties(fsys vfs.FS, dir string, meta MetaProperties) error {
 	return vfs.WriteFileAtomic(fsys, path.Join(dir, metaPropertiesName), meta.encode())
 }
 
-// ClaimDirectory checks that a directory is the owner's, or makes it so if it is new, and returns its id.
+// ClaimDirectory checks that a directory belongs to owner, or claims it if it is new, and returns its id.
 func ClaimDirectory(fsys vfs.FS, dir Directory, owner Owner) (kafka.UUID, error) {
 	meta, err := ReadMetaProperties(fsys, dir.Path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -17,9 +17,9 @@ import (
 // (future.go); then the metadata is made to name the new directory; then the log goes over to its copy (switch.go).
 // A note in the state database covers the time in which the metadata may be ahead (movenote.go).
 
-// Naming has the metadata name a directory as that of this broker's replica of a partition. When it has succeeded the
-// broker knows of that, and no earlier call can take effect any more. REPLICA_NOT_AVAILABLE says that the broker has no
-// such replica; after other errors the outcome is not known.
+// Naming records the log directory of this broker's replica in the metadata. After it succeeds, the broker has applied
+// the change, and no earlier call can take effect. REPLICA_NOT_AVAILABLE means that the broker has no such replica.
+// After other errors, the outcome is unknown.
 type Naming func(ctx context.Context, id kafka.TopicIDPartition, directory kafka.UUID) error
 
 // move is what is left to do about the directory of a log.
@@ -45,11 +45,11 @@ const (
 	moveRest = time.Second
 )
 
-// SetMoveRate changes how many bytes a second all moves together may copy.
+// SetMoveRate sets the combined limit of all moves, in bytes per second.
 func (m *Manager) SetMoveRate(perSecond int64) { m.moveRate.SetRate(float64(max(perSecond, 1))) }
 
-// Move has RunMoves bring the log of a partition to a directory, also after a restart; naming the one where it is ends
-// a move. If there is no log the error is UNKNOWN_TOPIC_OR_PARTITION, and one that is made later is made there.
+// Move durably requests that RunMoves move a partition's log to a log directory. Naming its current directory cancels a
+// move. If there is no log, the error is UNKNOWN_TOPIC_OR_PARTITION, and a later log is created in that directory.
 func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
 	m.requestingMove <- struct{}{}
 	defer func() { <-m.requestingMove }()
@@ -163,15 +163,15 @@ func (m *Manager) directoryOf(id kafka.UUID) *directory {
 	return nil
 }
 
-// Future is the copy of a log that is on its way to another directory.
+// Future is a future replica: the copy of a log that is being moved to another log directory.
 type Future struct {
 	TopicPartition kafka.TopicPartition
 	Directory      kafka.UUID
 	Size           int64
-	Lag            int64 // offsets that it lacks; within a segment they are reckoned from the bytes
+	Lag            int64 // in offsets; within a segment, estimated from the bytes
 }
 
-// Futures lists the moves that are under way or wait for their turn, in no order.
+// Futures lists the running and queued moves, in no particular order.
 func (m *Manager) Futures() (futures []Future) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -194,7 +194,7 @@ func (m *Manager) logOf(mv *move) *Log {
 	return nil
 }
 
-// RunMoves carries moves out until ctx ends, one at a time for each directory to which they go. It begins after Load.
+// RunMoves performs moves until ctx ends, one at a time for each destination directory. Call it after Load.
 func (m *Manager) RunMoves(ctx context.Context, name Naming) error {
 	var working sync.WaitGroup
 	defer working.Wait()

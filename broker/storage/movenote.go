@@ -42,8 +42,8 @@ func parseMoveNote(data []byte) (*moveNote, error) {
 	}, nil
 }
 
-// Unsettled reports whether the metadata may name another directory than the one that has the log of a partition,
-// because of a move. The manager sees to that.
+// Unsettled reports whether, because of a move, the metadata may name the wrong log directory for a partition. The
+// manager corrects that itself.
 func (m *Manager) Unsettled(id kafka.TopicIDPartition) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

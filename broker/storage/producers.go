@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// ProducerInfo is what a log knows of one producer, for DescribeProducers.
+// ProducerInfo is the state of one producer, for DescribeProducers.
 type ProducerInfo struct {
 	ProducerID       int64
 	Epoch            int16
@@ -17,7 +17,7 @@ type ProducerInfo struct {
 	HasRecords       bool  // false if all its records are known to be below the log start offset
 }
 
-// Producers lists the producers that are remembered, by id.
+// Producers returns the producers that the log has state for, ordered by id.
 func (l *Log) Producers() []ProducerInfo {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,7 +33,7 @@ func (l *Log) Producers() []ProducerInfo {
 	return infos
 }
 
-// HasProducer reports whether a producer is remembered.
+// HasProducer reports whether the log has unexpired state for a producer.
 func (l *Log) HasProducer(id int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 type ReadRequest struct {
 	// Offset is where to begin: the batch that holds it, or the first one after it, is the first one returned.
 	Offset int64
-	// MaxBytes bounds the answer; with AtLeastOne the first batch is returned even if it is larger (KIP-74).
+	// MaxBytes limits the result. With AtLeastOne, the first batch is returned even if it is larger (KIP-74).
 	MaxBytes   int
 	AtLeastOne bool
 	// UpTo is exclusive: the high watermark or the last stable offset of the reader, or the log end for a replica.
@@ -28,16 +28,16 @@ type ReadResult struct {
 	// Region holds a reference on the segment: it must be released once. An empty one may be released, too.
 	Region      vfs.Region
 	FirstOffset int64 // base offset of the first batch, which may lie below the request's; the request's when empty
-	NextOffset  int64 // where to read on
+	NextOffset  int64 // the offset for the next read
 	Size        int
 }
 
-// Read finds batches to answer a fetch with. It returns a place, not bytes: who sends them decides how. It never
-// crosses a segment, but where a segment ends without a batch at or after the offset it goes on in the next one.
+// Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result
+// never spans segments, but the search continues in the next segment if one has no batch at or after the offset.
 func (l *Log) Read(req ReadRequest) (ReadResult, error) { return l.readFrom(req, false) }
 
-// ReadResident is Read for somebody who must not wait for the disk: an answer that is not in memory is
-// vfs.ErrNotResident. Of an answer some pages are looked at, and pages leave memory when the system wants them to.
+// ReadResident is like Read, but returns vfs.ErrNotResident instead of waiting for the disk. This is best effort: it
+// samples the pages of the result, and the kernel can evict them at any time.
 func (l *Log) ReadResident(req ReadRequest) (ReadResult, error) { return l.readFrom(req, true) }
 
 func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
@@ -118,7 +118,7 @@ func (l *Log) viewAt(offset int64) (segmentView, error) {
 	return l.viewOf(at), nil
 }
 
-// RangeError says that an offset is none of the log's.
+// RangeError means that an offset is outside the log's range.
 type RangeError struct {
 	Partition kafka.TopicPartition
 	Offset    int64
@@ -131,7 +131,7 @@ func (e *RangeError) Error() string {
 	return fmt.Sprintf("offset %d of %s is out of range [%d, %d]", e.Offset, e.Partition, e.Start, e.EndOffset)
 }
 
-// Unwrap gives the error the code for clients.
+// Unwrap returns the Kafka error code.
 func (e *RangeError) Unwrap() error { return kafka.OffsetOutOfRange }
 
 // segmentIndex is the last segment whose base is at or below an offset, −1 if there is none; it needs mu.

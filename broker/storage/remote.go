@@ -6,7 +6,7 @@ import "github.com/firnlog/firn/internal/vfs"
 type RemoteReadRequest struct {
 	// Offset is where to begin: the batch that holds it is the first one returned.
 	Offset int64
-	// MaxBytes bounds the answer; with AtLeastOne the first batch is returned even if it is larger (KIP-74).
+	// MaxBytes limits the result. With AtLeastOne, the first batch is returned even if it is larger (KIP-74).
 	MaxBytes   int
 	AtLeastOne bool
 	// UpTo is exclusive: the high watermark or the last stable offset of the reader.

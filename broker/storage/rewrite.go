@@ -11,16 +11,16 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// ErrSegmentsChanged says that a rewrite has been overtaken: some of the segments it is to replace are not part of the
-// log any more, since it was truncated, or they have expired. Nothing has changed.
+// ErrSegmentsChanged means that truncation or retention has removed some of the segments that a rewrite was to replace.
+// The rewrite has had no effect.
 var ErrSegmentsChanged = errors.New("the log's segments have changed")
 
-// Rewrite is a segment in the making that will take the place of neighbouring sealed ones. Nobody sees it until Commit.
-// It is for one goroutine, which calls Abort when it is done, whatever Commit has returned.
+// Rewrite builds a segment that replaces adjacent sealed segments. It is invisible until Commit. It is not safe for
+// concurrent use, and the caller must always call Abort at the end, whatever Commit has returned.
 //
-// A crash at any moment leaves the old segments or the new one. Commit first makes the new files durable under names of
-// their own, then notes in the state database what they replace, and then moves them into their places; the next start
-// finishes what was noted and removes what was not.
+// A crash leaves either the old segments or the new one. Commit makes the new files durable under temporary names,
+// records in the state database what they replace, and then renames them. The next start completes a recorded rewrite,
+// and removes the files of any other.
 type Rewrite struct {
 	log      *Log
 	dir      *directory // of its files; the log may move meanwhile
@@ -36,8 +36,8 @@ type Rewrite struct {
 // and processor would take turns.
 const writeBehind = 8 << 20
 
-// Rewrite begins to write the segments anew that begin in [firstBase, endBase), both of which are bases of segments.
-// They must be sealed, flushed and whole.
+// Rewrite starts to rewrite the segments with base offsets in [firstBase, endBase). Both bounds must be base offsets.
+// The segments must be sealed, flushed and intact.
 func (l *Log) Rewrite(firstBase, endBase int64) (*Rewrite, error) {
 	if err := l.Err(); err != nil {
 		return nil, err
@@ -88,8 +88,8 @@ func (w *Rewrite) path(suffix string) string { return w.into.path(suffix) + clea
 // Size is the number of bytes that were written.
 func (w *Rewrite) Size() int64 { return w.into.state.Size }
 
-// Append writes whole batches, whose offsets rise and lie in the range of what is replaced. Where the disk is nearly
-// full the error is ErrNoSpace.
+// Append writes whole batches, whose offsets must increase and be within the replaced range. It returns ErrNoSpace if
+// the disk is nearly full.
 func (w *Rewrite) Append(batches []byte) error {
 	l := w.log
 	if err := w.dir.checkReserve(len(batches), l.NowMs()); err != nil {
@@ -121,7 +121,7 @@ func (w *Rewrite) Append(batches []byte) error {
 	return nil
 }
 
-// KeepAborted says that the marker of an aborted transaction was kept. Transactions come in the order of their markers.
+// KeepAborted records an aborted transaction whose marker was retained. Call it in the order of the markers.
 func (w *Rewrite) KeepAborted(aborted AbortedTransaction) { w.into.noteAborted(aborted) }
 
 // Abort removes what was written. After Commit has succeeded it does nothing.
@@ -139,9 +139,9 @@ func (w *Rewrite) Abort() {
 	}
 }
 
-// Commit puts the new segment in the place of the old ones. Who reads one of them goes on undisturbed. After
-// ErrSegmentsChanged, and after an error that leaves the log online, the log is as it was. It goes offline where it is
-// not known any more which files are in place: the next start makes it whole.
+// Commit replaces the old segments with the new one, without affecting reads in progress. The log is unchanged after
+// ErrSegmentsChanged, and after any error that leaves it online. If it is unknown which files are in place, the log
+// goes offline, and the next start repairs it.
 func (w *Rewrite) Commit() error { return w.CommitIf(func() bool { return true }) }
 
 // CommitIf is Commit, but fails with ErrSegmentsChanged unless wanted returns true. It calls that after the files are

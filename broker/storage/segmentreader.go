@@ -17,8 +17,8 @@ const segmentReadSize = 1 << 20
 // about as long as the disk does.
 const segmentReadAhead = 8 << 20
 
-// SegmentReader reads the batches of a sealed segment from its first to its last, with their checksums, for whoever
-// writes the segment anew. It holds a reference on the segment and is not for concurrent use.
+// SegmentReader reads the batches of a sealed segment in order and verifies their checksums, for a rewrite. It holds a
+// reference to the segment, and is not safe for concurrent use.
 type SegmentReader struct {
 	log      *Log
 	view     segmentView
@@ -29,8 +29,7 @@ type SegmentReader struct {
 	buffer   []byte
 }
 
-// OpenSegment opens the sealed segment with a base offset. OFFSET_OUT_OF_RANGE means that there is none, any more or
-// yet.
+// OpenSegment opens the sealed segment with a base offset. It returns OFFSET_OUT_OF_RANGE if there is none.
 func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 	view, err := l.sealedView(baseOffset)
 	if err != nil {
@@ -45,8 +44,8 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 	return &SegmentReader{log: l, view: view, file: l.env.heavy.File(view.file)}, nil
 }
 
-// Next returns the next batch, which is valid until the next call. io.EOF is the end of the segment. A *CorruptError
-// says where it is damaged; it is remembered, and the segment answers with it from then on.
+// Next returns the next batch, which is valid until the next call, or io.EOF at the end of the segment. A *CorruptError
+// marks the segment as corrupt, and later reads of it return that error.
 func (r *SegmentReader) Next() (record.Batch, error) {
 	if r.position == r.view.size {
 		return nil, io.EOF
@@ -125,5 +124,5 @@ func (r *SegmentReader) corrupt(reason error) error {
 	return &CorruptError{File: r.view.file.Name(), Position: r.position, Err: reason}
 }
 
-// Close gives the segment back. It is called once.
+// Close releases the segment. Call it once.
 func (r *SegmentReader) Close() { r.view.release() }

@@ -55,7 +55,7 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
-// SegmentFiles is a sealed segment as an upload needs it.
+// SegmentFiles are the data and indexes of a sealed segment, for an upload.
 type SegmentFiles struct {
 	Data        vfs.Region // holds a reference: release it once
 	OffsetIndex []byte     // Kafka's file bytes
@@ -124,8 +124,8 @@ func (v *segmentView) copyIndexes() (files SegmentFiles, err error) {
 	return SegmentFiles{OffsetIndex: slices.Clone(v.offsets), TimeIndex: slices.Clone(v.times)}, nil
 }
 
-// MarkDamaged says that a segment's batches are not what they should be. It is not served from now on and not
-// uploaded, while the rest of the log serves.
+// MarkDamaged marks a segment as corrupt. It is no longer served or uploaded as it is. The rest of the log stays
+// online.
 func (l *Log) MarkDamaged(baseOffset int64, damage *CorruptError) {
 	l.mu.Lock()
 	var found *segment

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// MoveLogStart moves the log start offset forward, at most to the high watermark: DeleteRecords, retention and the
-// start of the remote part do. A move is durable on return. Files go later, by MoveLocalStart.
+// MoveLogStart advances the log start offset, at most to the high watermark, for DeleteRecords, retention or a new
+// remote start. The change is durable on return. MoveLocalStart deletes the files later.
 func (l *Log) MoveLogStart(offset int64) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -89,9 +89,9 @@ func (l *Log) saveBound() error {
 	return nil
 }
 
-// MoveLocalStart drops the local segments that end at or below an offset, never the active one, and returns how many.
-// That what they hold is in the bucket, or of no use to anybody any more, is the caller's to know; the reason goes to
-// the log. The new bound is published before the files go.
+// MoveLocalStart deletes the local segments that end at or below an offset, except the active one, and returns their
+// number. The caller must ensure that their records are uploaded or no longer needed. reason is logged. The new local
+// log start offset is published before the files are deleted.
 func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err error) {
 	return l.moveLocalStart(func() int64 { return offset }, reason)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// TruncateAs cuts the log so that it ends at an offset: a follower has found that its records from there on are not
-// those of the leader. A batch that holds the offset goes as a whole. It is refused if another leader epoch began.
+// TruncateAs truncates a follower's log to the offset at which it diverges from the leader's. A batch that contains the
+// offset is removed entirely. It fails if the leader epoch has changed.
 func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 	allowed := func() error { return l.checkFollowing(epoch) }
 	defer l.holdSegments()()
@@ -38,8 +38,8 @@ func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 	return l.cutTo(t, allowed)
 }
 
-// StartAs drops all local segments and goes on at an offset: a follower's log ends before its leader's begins, or a log
-// begins at the remote end. It is refused if another leader epoch began.
+// StartAs deletes all local segments and restarts the log at an offset: the leader's start offset, if a follower's log
+// ends below it, or the remote end offset. It fails if the leader epoch has changed.
 func (l *Log) StartAs(epoch kafka.LeaderEpoch, offset int64) error {
 	return l.startAnew(offset, func() error { return l.checkEpoch(epoch) })
 }

@@ -8,22 +8,22 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Origin is who appends a batch, which decides what is checked.
+// Origin is the source of an append, which determines how it is validated.
 type Origin int8
 
 const (
-	// FromProducer: a client, whose sequences are checked.
+	// FromProducer is an append by a client, whose sequence numbers are checked.
 	FromProducer Origin = iota
-	// FromCoordinator: the group or the transaction coordinator, in the name of a producer perhaps.
+	// FromCoordinator is an append by the group or transaction coordinator, possibly on behalf of a producer.
 	FromCoordinator
 )
 
-// VerificationGuard is the proof that the transaction coordinator was asked about the transaction that a batch begins
-// in this log, and that no transaction of that producer has ended here since (KIP-890): an answer that was true when it
-// was given may be late. NoGuard is that of a batch for which nobody had to be asked.
+// VerificationGuard proves that the transaction coordinator has verified the transaction that a batch starts in this
+// log, and that no transaction of that producer has ended here since (KIP-890). The coordinator's response alone is not
+// enough, because it may be stale when it arrives.
 type VerificationGuard uint64
 
-// NoGuard proves nothing.
+// NoGuard is the guard of a batch that needs no verification.
 const NoGuard VerificationGuard = 0
 
 // producerEpoch is a producer in one of its epochs. A fenced producer and its successor differ in the epoch alone, and
@@ -51,14 +51,13 @@ type TransactionStart struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	BaseSequence  int32 // record.NoSequence for what a coordinator appends
-	// BumpsEpoch says that each transaction of the producer has an epoch of its own (transaction.version 2), and so
-	// begins with sequence 0.
+	// BumpsEpoch is set if each transaction has its own producer epoch (transaction.version 2), and so starts at sequence
+	// number 0.
 	BumpsEpoch bool
 }
 
-// BeginVerification reports whether the transaction coordinator must be asked before the batch may be appended, and
-// gives the guard to append it with. NoGuard is the answer while the producer's transaction is open: it was asked
-// before.
+// BeginVerification returns the guard for a batch that the transaction coordinator must verify before the append. It
+// returns NoGuard while the producer's transaction is open, because that is already verified.
 func (l *Log) BeginVerification(start TransactionStart) VerificationGuard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,9 +82,8 @@ func (s *producerState) beginVerification(start TransactionStart, now int64) Ver
 	return known.guard
 }
 
-// EndVerification takes the answer to a question that BeginVerification said must be asked. refused says that the batch
-// may not be appended, now or later: then nothing is left of it. What is to be sent again keeps its place before the
-// batches behind it.
+// EndVerification records the coordinator's response to a verification. rejected means that the batch can never be
+// appended, so its state is dropped. A batch that will be retried keeps its place ahead of later batches.
 func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

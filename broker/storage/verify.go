@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// VerifyReport says what was checked and what is wrong.
+// VerifyReport lists what Verify checked and the problems that it found.
 type VerifyReport struct {
 	Files    int             `json:"files"`
 	Batches  int64           `json:"batches"`
@@ -21,7 +21,7 @@ type VerifyReport struct {
 	Problems []VerifyProblem `json:"problems"`
 }
 
-// VerifyProblem is one thing that is wrong, and where.
+// VerifyProblem is a problem and its location.
 type VerifyProblem struct {
 	File     string `json:"file"`
 	Position int64  `json:"position"`
@@ -36,9 +36,9 @@ func (p VerifyProblem) String() string {
 // maxProblems bounds the report of a file that is no log at all.
 const maxProblems = 1000
 
-// Verify checks a file of a log, the folder of a partition, or a log directory with many: checksums and records of
-// every batch, the order of offsets and leader epochs, whether segments join, and whether each index entry points to
-// the batch it names. What is wrong is in the report; the error is for what could not be looked at.
+// Verify checks a log file, a partition directory or a log directory: the checksum and records of every batch, the
+// order of offsets and leader epochs, the continuity of segments, and the target of each index entry. Problems are in
+// the report. The error is for files that could not be read.
 func Verify(fsys vfs.FS, name string) (VerifyReport, error) {
 	v := &verifier{fs: fsys}
 	info, err := fsys.Stat(name)

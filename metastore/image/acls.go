@@ -23,7 +23,7 @@ type Rules struct {
 	lists hashed[[]access.ACL]
 }
 
-// Of gives those that name a principal by exactly this text. The list must not be changed.
+// Of returns the ACLs whose principal matches exactly. The caller must not modify the list.
 func (r *Rules) Of(principal Key) []access.ACL { return r.lists.get(principal) }
 
 // eachOfList makes a visitor of lists from one of ACLs.
@@ -41,7 +41,7 @@ func eachOfList(visit func(access.ACL) bool) func([]access.ACL) bool {
 // ACLVersion is equal in two images only if their ACLs are.
 type ACLVersion struct{ index *aclIndex }
 
-// ACLVersion changes with the ACLs, and stays when other things change.
+// ACLVersion returns a value that changes only when the ACLs change.
 func (i *Image) ACLVersion() ACLVersion { return ACLVersion{i.acls} }
 
 // ACLCount is the number of ACLs.
@@ -79,7 +79,7 @@ func (i *Image) ACLs() iter.Seq[access.ACL] {
 	})
 }
 
-// ACLsOf yields the ACLs on one type of resource that name a principal by exactly this text.
+// ACLsOf yields the ACLs of one resource type whose principal matches exactly.
 func (i *Image) ACLsOf(principal string, kind access.ResourceType) iter.Seq[access.ACL] {
 	return func(yield func(access.ACL) bool) {
 		if i.acls.knows(kind) {

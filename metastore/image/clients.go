@@ -30,7 +30,7 @@ func credentialKey(id access.CredentialID) string {
 	return id.User + "\x00" + string(rune(id.Mechanism))
 }
 
-// Credential finds what checks the password of a user. Its bytes must not be changed.
+// Credential returns a user's SCRAM credential. The caller must not modify its bytes.
 func (i *Image) Credential(user string, mechanism access.Mechanism) (access.Credential, bool) {
 	key := credentialKey(access.CredentialID{User: user, Mechanism: mechanism})
 	if found := i.credentials.rows.get(key); found != nil {
@@ -63,7 +63,7 @@ func quotaKey(entity access.Entity, key access.QuotaKey) string {
 	return string(append(text, byte(key)))
 }
 
-// Quota gives what is set for exactly this entity; 0 if nothing is.
+// Quota returns the quota of exactly this entity, or 0 if none is set.
 func (i *Image) Quota(entity access.Entity, key access.QuotaKey) float64 {
 	if found := i.quotas.rows.get(quotaKey(entity, key)); found != nil {
 		return found.Value
@@ -96,5 +96,5 @@ type AccessVersion struct {
 	quotas      table[access.Quota]
 }
 
-// AccessVersion changes with ACLs, credentials and quotas, and stays when other things change.
+// AccessVersion returns a value that changes only when ACLs, credentials or quotas change.
 func (i *Image) AccessVersion() AccessVersion { return AccessVersion{i.acls, i.credentials, i.quotas} }

@@ -2,15 +2,15 @@ package image
 
 import "github.com/firnlog/firn/internal/kafka"
 
-// Counts are the sums over a cluster that its controller reports.
+// Counts are the cluster totals that the controller reports.
 type Counts struct {
 	Brokers, Topics, Partitions int
-	Fenced                      int // brokers that are registered and do not serve
+	Fenced                      int // brokers that are registered but fenced
 	Leaderless                  int // partitions that no broker leads
-	NotPreferred                int // partitions that another broker than their first replica leads, or none
+	NotPreferred                int // partitions that are not led by their preferred replica
 }
 
-// Counts sums up the cluster. It looks at every partition.
+// Counts returns the cluster totals. It visits every partition.
 func (i *Image) Counts() Counts {
 	counts := Counts{Brokers: len(i.Brokers), Fenced: len(i.Brokers) - len(i.AliveBrokers()), Topics: i.TopicCount()}
 	for topic := range i.Topics() {

@@ -5,14 +5,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ConfigResource names what a setting belongs to: a topic by its name, or a broker ("" is the default of all).
+// ConfigResource identifies the owner of a setting: a topic by name, or a broker ("" is the cluster-wide default).
 type ConfigResource struct {
 	Topic bool
 	Name  string
 }
 
-// Delta says what one command changed. A watcher that was told of every image up to the previous one finds here all
-// that is new; after a Reset it has to compare the whole image with what it has.
+// Delta describes what one command changed. It is complete for a watcher that has seen every earlier image. After a
+// Reset, the watcher must compare the whole image with its own state.
 type Delta struct {
 	Index uint64
 	// Reset: the image was loaded, at the start or from a snapshot, and anything may differ. The lists are empty.
@@ -22,7 +22,7 @@ type Delta struct {
 	TopicsDeleted     []*Topic                 // as they were before
 	PartitionsChanged []kafka.TopicIDPartition // new (of new topics, too), or another leader, epoch, replicas or ISR
 	ConfigsChanged    []ConfigResource
-	// GroupConfigsChanged are the groups that got other settings: nobody but the group coordinator cares.
+	// GroupConfigsChanged are the groups whose settings changed. Only the group coordinator uses them.
 	GroupConfigsChanged []string
 	TierChanged         []kafka.TopicIDPartition
 	BrokersChanged      []kafka.BrokerID
@@ -33,10 +33,10 @@ type Delta struct {
 	AttachmentsChanged  bool
 	LinksChanged        bool // a Link or a TopicLink
 
-	// DeletedChanged are the topics whose DeletedTopic has come, changed or gone, or whose saved offsets have changed.
+	// DeletedChanged are the topics whose DeletedTopic was added, changed or removed, or whose saved offsets changed.
 	DeletedChanged []kafka.TopicID
 
-	// ErasuresChanged are the ids of the erasures that have come, changed or gone.
+	// ErasuresChanged are the ids of the erasures that were added, changed or removed.
 	ErasuresChanged []kafka.UUID
 
 	ACLsChanged        bool
@@ -49,7 +49,7 @@ func (d *Delta) AccessChanged() bool {
 	return d.ACLsChanged || d.QuotasChanged || len(d.CredentialsChanged) > 0
 }
 
-// Empty reports whether nothing changed that a watcher could care about.
+// Empty reports whether the delta has no change that is relevant to watchers.
 func (d *Delta) Empty() bool {
 	return !d.Reset && !d.ControllerChanged && !d.FeaturesChanged && !d.CheckpointWritten && len(d.ErasuresChanged) == 0 &&
 		!d.AttachmentsChanged && !d.LinksChanged &&

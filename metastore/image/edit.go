@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// With gives a copy with other values in its plain fields. Brokers must be replaced by WithBroker instead.
+// With returns a copy whose plain fields change may modify. Use WithBroker to replace a broker.
 func (i *Image) With(change func(next *Image)) *Image {
 	next := *i
 	change(&next)
@@ -28,8 +28,8 @@ func (i *Image) WithTopics(topics ...*Topic) *Image {
 	return i.withEntries(moved, entries...)
 }
 
-// WithChanged puts other partitions in the place of some of a topic, by their numbers, which must all exist. It costs
-// the same however many the topic has. The image keeps the partitions, but not the map.
+// WithChanged replaces existing partitions of a topic, by partition number. Its cost does not depend on the topic's
+// partition count. The image retains the partitions, but not the map.
 func (i *Image) WithChanged(id kafka.TopicID, changed map[int32]*Partition) *Image {
 	before, moved := i.withID(id), shifts{}
 	for number, partition := range changed {
@@ -123,7 +123,7 @@ func withConfigs(all map[string]map[string]string, name string, configs map[stri
 	return next
 }
 
-// NewPartitions makes partitions that say nothing yet.
+// NewPartitions returns count zero-valued partitions.
 func NewPartitions(count int) []*Partition {
 	partitions := make([]*Partition, count)
 	for i := range partitions {
@@ -132,29 +132,30 @@ func NewPartitions(count int) []*Partition {
 	return partitions
 }
 
-// WithPartitions gives a copy of the topic with its own list of partitions, which change may append to. The partitions
-// are still shared: change calls Change for each that it wants to be another.
+// WithPartitions returns a copy of the topic with its own partition list, which change may append to. The partitions
+// are still shared, so change must call Change before it modifies one.
 func (t *Topic) WithPartitions(change func(partitions []*Partition) []*Partition) *Topic {
 	next := *t
 	next.Partitions = change(slices.Clone(t.Partitions))
 	return &next
 }
 
-// Change puts a copy in the place of a partition and gives the copy. What that points to must be replaced, not changed.
+// Change replaces a partition with a shallow copy and returns the copy. Its slices and pointers are still shared:
+// replace them instead of modifying their contents.
 func Change(partitions []*Partition, index int) *Partition {
 	changed := *partitions[index]
 	partitions[index] = &changed
 	return &changed
 }
 
-// WithConfigs gives a copy of the topic with other settings. The topic keeps configs.
+// WithConfigs returns a copy of the topic with new settings. The copy retains configs.
 func (t *Topic) WithConfigs(configs map[string]string) *Topic {
 	next := *t
 	next.Configs = configs
 	return &next
 }
 
-// WithTier gives the image with another tier state for a partition that must exist.
+// WithTier returns an image with a new tier state for a partition, or the same image if the partition is unknown.
 func (i *Image) WithTier(tp kafka.TopicIDPartition, tier *TierState) *Image {
 	before, found := i.PartitionByID(tp)
 	if !found {

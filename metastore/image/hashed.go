@@ -24,7 +24,7 @@ const (
 	maxHashEntries = 16
 )
 
-// Key is a text with its hash, for several look-ups.
+// Key is a string with its hash, precomputed for repeated lookups.
 type Key struct {
 	hash uint64
 	text string

@@ -6,10 +6,11 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// MaxTopicNameLength is Kafka's bound: a partition's folder is named after its topic, and file names end at 255.
+// MaxTopicNameLength is Kafka's limit: a partition's directory is named after its topic, and file names are limited to
+// 255 bytes.
 const MaxTopicNameLength = 249
 
-// CheckTopicName reports whether a topic may have the name, by Kafka's rules.
+// CheckTopicName returns an error if Kafka's rules do not allow a topic name.
 func CheckTopicName(name string) error {
 	switch {
 	case name == "":
@@ -37,8 +38,7 @@ func legalInName(c byte) bool {
 	return false
 }
 
-// CheckNewTopicName reports whether the cluster could create a topic of this name now: a legal one, not taken, and not
-// colliding with another.
+// CheckNewTopicName returns an error if a topic name is invalid, is in use, or collides with that of another topic.
 func (i *Image) CheckNewTopicName(name string) error {
 	if err := CheckTopicName(name); err != nil {
 		return err

@@ -2,25 +2,25 @@ package image
 
 import "github.com/firnlog/firn/internal/kafka"
 
-// Quorum is where the metadata quorum stands, as its leader sees it. It is no part of the metadata.
+// Quorum is the status of the metadata quorum, as its leader sees it. It is not part of the metadata.
 type Quorum struct {
-	Leader kafka.BrokerID // kafka.NoBroker if no leader could be asked: the rest is what this node knows by itself
+	Leader kafka.BrokerID // kafka.NoBroker if no leader responded; the other fields are then this node's view
 	Term   uint64         // raft's term: the epoch of the leader
 	Index  uint64         // of the last entry of the log that is committed
 	Nodes  []QuorumNode   // by id
 }
 
-// QuorumNode is a node that follows the metadata log, or that ought to vote on it and is not there.
+// QuorumNode is a node that replicates the metadata log, or a configured voter that has not joined.
 type QuorumNode struct {
 	ID        kafka.BrokerID
-	Directory kafka.UUID // of its metadata; zero for a node that is not there, or that has always been alone
+	Directory kafka.UUID // of its metadata; zero if it has not joined, or has always been a single node
 	Address   string     // host:port of its controller listener; empty if it has none
 	Votes     bool
-	Wanted    bool // it ought to vote: it does once it has caught up
-	// LastIndex is that of the last entry that the node has; 0: not known.
+	Wanted    bool // it is a configured voter, and votes once it has caught up
+	// LastIndex is the index of the node's last entry, or 0 if it is unknown.
 	LastIndex uint64
-	// HeardMs is when the leader last heard from the node, and CaughtUpMs when the node last had all that there was: Unix
-	// time by the leader's clock. 0: not in this leadership.
+	// HeardMs is when the leader last heard from the node, and CaughtUpMs when the node was last caught up. Both are Unix
+	// milliseconds by the leader's clock, or 0 if that has not happened under this leader.
 	HeardMs, CaughtUpMs int64
 }
 

@@ -19,7 +19,7 @@ func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int
 // get no new replicas.
 const CordonedDirectoriesKey = "cordoned.directories"
 
-// OpenDirectories returns the log directories of a broker that serve and are not cordoned.
+// OpenDirectories returns the log directories of a broker that are online and not cordoned.
 func (i *Image) OpenDirectories(broker *Broker) []kafka.UUID {
 	cordoned := i.BrokerConfig(StaticConfigName(broker.ID))[CordonedDirectoriesKey]
 	if cordoned == "" {

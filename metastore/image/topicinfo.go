@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// TopicInfo is a Topic without the list of its partitions. It costs nothing to find, where the list of a large topic is
-// made anew after a change: what runs for each change or each request goes by headings and single partitions.
+// TopicInfo is a Topic without its partition list. It is cheap to look up, whereas the list of a large topic is rebuilt
+// after a change. Code that runs for every change or request should use TopicInfo and single partitions.
 type TopicInfo struct {
 	ID                kafka.TopicID
 	Name              string
@@ -22,7 +22,7 @@ type TopicInfo struct {
 	Link              *TopicLink
 }
 
-// TopicInfo is all of the topic but its partitions.
+// TopicInfo returns the topic without its partition list.
 func (t *Topic) TopicInfo() TopicInfo {
 	return TopicInfo{
 		ID: t.ID, Name: t.Name, Internal: t.Internal, Configs: t.Configs, PartitionCount: int32(len(t.Partitions)),
@@ -34,7 +34,7 @@ func (t *Topic) TopicInfo() TopicInfo {
 // Has reports whether the topic has a partition of that number.
 func (h TopicInfo) Has(partition int32) bool { return partition >= 0 && partition < h.PartitionCount }
 
-// Origin is the index in Origins of what this cluster writes.
+// Origin returns the index in Origins for the objects that this cluster writes.
 func (h TopicInfo) Origin() int { return max(len(h.Origins)-1, 0) }
 
 // OriginID is the cluster that has written an object of the given origin; own is the id of this cluster.

@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ReplicasIn is how many replicas lie in a log directory. The ids of directories are unique in a cluster.
+// ReplicasIn returns the number of replicas in a log directory. Directory ids are unique in a cluster.
 func (i *Image) ReplicasIn(directory kafka.UUID) int { return i.usage.get(KeyOf(string(directory[:]))) }
 
 // shifts are how many replicas more each log directory has after an edit.
