@@ -98,7 +98,7 @@ func TestPage(t *testing.T) {
 func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	file := testFile()
 	file.Results["flushed"] = Result{
-		Commit: "def", Effort: "brief", Processor: "Slide rule", Kernel: "6.2",
+		Commit: "def", Effort: "brief", Unsteady: true, Processor: "Slide rule", Kernel: "6.2",
 		Blocks: []Block{{Subject: []Values{{Rate: 1, P99: 9}}, Base: []Values{{Rate: 2, P99: 3}}}},
 	}
 	rows := append(testRows(), Row{Name: "flushed", Class: "B", Subject: "firn", Base: "Kafka"})
@@ -111,11 +111,11 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	})
 	for _, want := range []string{
 		"## Kafka at its defaults",
-		"| Large | **995 MB/s** | 500 MB/s | `produce-large` | abc |",
+		"| Large | **995 MB/s** | 500 MB/s |  |\n",
 		"| CPU | **0.5 s** | 2 s |",
 		"| Broken | not measured |",
 		"## Kafka with `flush.messages=1`",
-		"| Rate (Kafka with `flush.messages=1`) | 1 MB/s | **2 MB/s** | `flushed` | def, brief |",
+		"| Rate (Kafka with `flush.messages=1`) | 1 MB/s | **2 MB/s** | brief, Kafka's warm-up did not converge |\n",
 		"| Tail (Kafka with `flush.messages=1`) | 9 ms | **3 ms** |",
 		"| Machine | Slide rule, ",
 		"Linux 6.2,",
@@ -135,7 +135,7 @@ func TestSummaryShowsColdReplayOnceItIsMeasured(t *testing.T) {
 		t.Errorf("without a result:\n%s", text)
 	}
 	file.Results["cold"] = Result{Blocks: []Block{{Subject: []Values{{Elapsed: 4}}, Base: []Values{{Elapsed: 3}}}}}
-	const want = "| firn | Plain requests | Row | Commit |\n|---|---|---|---|---|\n| Replay | 4 s | **3 s** |"
+	const want = "| firn | Plain requests | Caveats |\n|---|---|---|---|\n| Replay | 4 s | **3 s** |"
 	if text := file.Summary(rows, lines); !strings.Contains(text, want) {
 		t.Errorf("with a result:\n%s", text)
 	}

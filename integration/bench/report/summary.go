@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Headline is one line of the summary: one metric of a row that compares firn with Kafka, or of DistantSection.
@@ -19,7 +20,8 @@ const (
 
 firn and Apache Kafka run side by side on one machine, each pinned to one CPU core, with the client on another.
 Records are 1 KiB and uncompressed unless a row says otherwise. Figures are medians, and the better one is bold.
-The [full results](internals/benchmark-results.md) have the method, ranges and all other rows.`
+The [full results](internals/benchmark-results.md) have the method, all other rows, and each row's name, commit and
+range.`
 
 	atDefaults = `## Kafka at its defaults
 
@@ -37,8 +39,9 @@ The store is a model of Amazon S3: 20 to 40 ms to the first byte, a few requests
 request, and no limit on their sum. firn has its default settings and cold caches. It is compared with plain HTTP
 requests for the same objects, 32 at a time, which do not decode or verify anything.`
 
-	reproduce = "To repeat a row, run `make bench-kafka ROWS=NAME`, which regenerates this page. Add `EFFORT=brief`\n" +
-		"for the rows marked brief, which have fewer runs and a shorter warm-up for Kafka.\n" +
+	reproduce = "To repeat a row and regenerate this page, run `make bench-kafka ROWS=NAME` with its name in the\n" +
+		"full results. Add `EFFORT=brief` for the rows marked brief, which have fewer runs and a shorter\n" +
+		"warm-up for Kafka.\n" +
 		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
 		"by default. The machine is virtual and its timings vary, so compare figures only within a row.\n" +
 		"Where the warm-up did not converge, three runs still differed by more than 5 %, which may favour firn.\n" +
@@ -84,7 +87,7 @@ func (f *File) Summary(rows []Row, headlines []Headline) string {
 
 func (p *page) headlines(intro, base string, lines []string) {
 	p.line("\n%s\n", intro)
-	p.line("| Workload | firn | %s | Row | Commit |\n|---|---|---|---|---|", base)
+	p.line("| Workload | firn | %s | Caveats |\n|---|---|---|---|", base)
 	for _, line := range lines {
 		p.line("%s", line)
 	}
@@ -94,7 +97,7 @@ func (h Headline) line(result Result, remark string) string {
 	firn, hasFirn := result.Subject(h.Metric)
 	kafka, hasKafka := result.Base(h.Metric)
 	if !hasFirn || !hasKafka {
-		return fmt.Sprintf("| %s%s | not measured | | `%s` | |", h.Title, remark, h.Row)
+		return fmt.Sprintf("| %s%s | not measured | | |", h.Title, remark)
 	}
 	ours, theirs := number(firn.Median)+" "+h.Unit, number(kafka.Median)+" "+h.Unit
 	higherIsBetter := h.Metric == Rate
@@ -105,12 +108,12 @@ func (h Headline) line(result Result, remark string) string {
 	default:
 		theirs = "**" + theirs + "**"
 	}
-	commit := result.Commit
+	var caveats []string
 	if result.Effort != "" {
-		commit += ", " + result.Effort
+		caveats = append(caveats, result.Effort)
 	}
 	if result.Unsteady {
-		commit += ", warm-up did not converge"
+		caveats = append(caveats, "Kafka's warm-up did not converge")
 	}
-	return fmt.Sprintf("| %s%s | %s | %s | `%s` | %s |", h.Title, remark, ours, theirs, h.Row, commit)
+	return fmt.Sprintf("| %s%s | %s | %s | %s |", h.Title, remark, ours, theirs, strings.Join(caveats, ", "))
 }
