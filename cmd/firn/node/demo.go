@@ -19,8 +19,8 @@ func DemoCommand() *cobra.Command {
 	options := demo.Options{}
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Demonstrate tiered storage: produce 27 004 real events, upload them and read them back",
-		Long: "Start a broker in a new directory and on free ports, and produce 27 004 real events. The broker\n" +
+		Short: "Demonstrate tiered storage: produce 27,004 real events, upload them and read them back",
+		Long: "Start a broker in a new directory and on free ports, and produce 27,004 real events. The broker\n" +
 			"uploads them to a bucket and deletes them from the local disk. The demo reads them back and compares\n" +
 			"them. It compares them again after a restart, and a third time after deleting everything except the\n" +
 			"bucket and restoring the cluster from it. Last, it exports them to an Iceberg table and prints a query.\n" +
