@@ -61,8 +61,6 @@ type Coordinator struct {
 	unused  unusedID
 	alarm   alarm
 	fullLog limit.Log
-	// allowances counts the same bytes as Options.Memory, to tell which users hold little.
-	allowances *memory.Ledger
 }
 
 // New makes a coordinator that leads nothing yet.
@@ -71,7 +69,6 @@ func New(options Options) *Coordinator {
 		options.Now = time.Now
 	}
 	c := &Coordinator{options: options, metrics: newMetrics(options.Registerer)}
-	c.allowances = memory.NewLedger(allowanceBytes)
 	c.fullLog = limit.Log{Lines: 1, Interval: time.Minute}
 	c.jobs.ready = make(chan struct{}, 1)
 	c.unused.wanted = make(chan struct{}, 1)

@@ -7,10 +7,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// allowanceBytes is the memory up to which a user's new ids count as established. The established ids of another user
-// can exceed the limit for new ones.
-const allowanceBytes = 1 << 20
-
 // sizeOf estimates the memory of a transactional id.
 func sizeOf(id string, t Transaction) int64 {
 	const entryBytes, partitionBytes = 320, 24
@@ -25,7 +21,7 @@ func sizeOf(id string, t Transaction) int64 {
 // transaction needs none.
 func (r *registry) admit(cl *call, e *entry, next Transaction) error {
 	e.user = cmp.Or(e.user, cl.user)
-	established := e.ID != NoProducer.ID || !r.allowances.Exceeded(e.user)
+	established := e.ID != NoProducer.ID
 	err := r.options.Memory.Admit(e.user, sizeOf(cl.id, next)-e.account.Bytes(), established)
 	if err == nil {
 		return nil
@@ -38,5 +34,4 @@ func (r *registry) admit(cl *call, e *entry, next Transaction) error {
 
 func (r *registry) charge(e *entry, bytes int64) {
 	r.options.Memory.Set(&e.account, e.user, bytes)
-	r.allowances.Set(&e.allowance, e.user, bytes)
 }

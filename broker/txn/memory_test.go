@@ -28,7 +28,7 @@ func TestStoredTransactionsLoadAndEndBeyondTheMemoryLimit(t *testing.T) {
 
 func TestOneUserCannotBlockTheNewIDsOfAnother(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
-		const limit = 2 * allowanceBytes
+		const limit = 2 << 20
 		b.ledger = memory.NewLedger(limit)
 		b.restart()
 		long, producers := strings.Repeat("x", 30_000), map[string]Producer{}

@@ -27,7 +27,6 @@ type entry struct {
 	committed atomic.Int64 // the end of its newest record that is committed
 	touched   time.Time
 	account   memory.Account
-	allowance memory.Account
 	user      string    // who first initialized it since it was loaded; may be empty
 	deadline  time.Time // of a transaction that is going on
 	parked    []*call   // until the markers are written

@@ -32,7 +32,8 @@ func (a *Account) Bytes() int64 { return a.bytes }
 func NewLedger(limit int64) *Ledger { return &Ledger{limit: limit, byUser: map[string]int64{}} }
 
 // Admit returns ErrFull unless a user may add that many bytes. One user gets three quarters of the limit. Established
-// clients may exceed both limits by half, so that new ones cannot displace them.
+// clients may exceed both limits by half, so that new ones cannot displace them. A user who holds at most a 32nd may
+// fill it to twice the limit, so that the established clients of others cannot exclude that user.
 func (l *Ledger) Admit(user string, bytes int64, established bool) error {
 	if l == nil || bytes <= 0 {
 		return nil
@@ -43,6 +44,9 @@ func (l *Ledger) Admit(user string, bytes int64, established bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if user != "" && l.byUser[user]+bytes <= l.limit/32 {
+		limit = 2 * l.limit
+	}
 	if l.used+bytes > limit || user != "" && l.byUser[user]+bytes > limit/4*3 {
 		return ErrFull
 	}
