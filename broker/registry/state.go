@@ -29,6 +29,7 @@ type State struct {
 	drafts    map[*Draft]bool  // the open ones
 	sequence  sequence
 	stats     Stats
+	bytes     int64 // estimated memory of the versions, configurations and modes
 }
 
 // Stats are the counts for health and metrics. They include soft-deleted versions.
@@ -70,6 +71,8 @@ func (s *State) ApplyAt(offset int64, record Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.invalidateDrafts(k)
+	s.bytes -= s.settingBytes(k)
+	defer func() { s.bytes += s.settingBytes(k) }()
 	switch {
 	case err == nil && len(record.Value) == 0: // Karapace writes empty values as tombstones
 		s.applyTombstone(k)
@@ -162,8 +165,8 @@ func search(versions []*Version, number int32) (int, bool) {
 }
 
 func (s *State) put(v *Version) {
-	if same := s.byID[v.ID]; len(same) > 0 && same[0].equal(&v.Schema) {
-		v.Schema = same[0].Schema // keep one copy of the text
+	if same := s.twin(v); same != nil {
+		v.Schema = same.Schema // keep one copy of the text
 	}
 	sum := v.digest()
 	if v.guid == "" {
@@ -176,6 +179,7 @@ func (s *State) put(v *Version) {
 	} else {
 		s.subjects[v.Subject] = slices.Insert(versions, i, v)
 	}
+	s.bytes += s.versionBytes(v)
 	s.byID.add(v.ID, v)
 	for _, guid := range v.guids(sum) {
 		s.byGUID.add(guid, v)
@@ -204,6 +208,7 @@ func (s *State) remove(subject string, number int32) {
 
 func (s *State) unindex(v *Version) {
 	s.byID.remove(v.ID, v)
+	s.bytes -= s.versionBytes(v)
 	for _, guid := range v.GUIDs() {
 		s.byGUID.remove(guid, v)
 	}

@@ -84,6 +84,9 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, draft *re
 	if err != nil || len(decision.Records) == 0 {
 		return decision, end, err
 	}
+	if err := draft.CheckRoom(s.options.Memory.MaxRequest()); err != nil {
+		return decision, end, err
+	}
 	if hidden {
 		return decision, end, registry.Errorf(registry.NotPermitted, "The topic %s has deleted records whose ids would be "+
 			"assigned again: run `firn undo records %[1]s`, or wait until they are removed.", topic.Name)

@@ -1,0 +1,56 @@
+package registry
+
+import "github.com/firnlog/firn/internal/memory"
+
+// entryBytes is the memory of a version or a setting in the indexes.
+const entryBytes = 640
+
+// twin returns an indexed version with the same id and schema, or nil. The lock is held.
+func (s *State) twin(v *Version) *Version {
+	for _, other := range s.byID[v.ID] {
+		if other.equal(&v.Schema) {
+			return other
+		}
+	}
+	return nil
+}
+
+// versionBytes is the memory that a version adds to the indexed ones. The lock is held.
+func (s *State) versionBytes(v *Version) int64 {
+	const referenceBytes = 64
+	size := entryBytes + len(v.Subject) + referenceBytes*len(v.References)
+	if s.twin(v) == nil {
+		size += len(v.Text) + v.ruleBytes()
+		for _, ref := range v.References {
+			size += len(ref.Name) + len(ref.Subject)
+		}
+	}
+	return int64(size)
+}
+
+// settingBytes is the memory of the configuration or mode that a key names. The lock is held.
+func (s *State) settingBytes(k key) int64 {
+	size := int64(entryBytes + len(k.Subject))
+	if config, set := s.configs[k.Subject]; set && k.Type == keyConfig {
+		return size + memory.SizeOf(config)
+	}
+	if _, set := s.modes[k.Subject]; set && k.Type == keyMode {
+		return size
+	}
+	return 0
+}
+
+// CheckRoom rejects a change that would add to a state of more than limit bytes. Deletions remain possible, as does
+// the change of a mode that forbids them.
+func (d *Draft) CheckRoom(limit int64) error {
+	s, c := d.state, &d.change
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	grows := c.Operation == Register ||
+		c.Subject != "" && (c.Operation == SetConfig || c.Operation == SetMode && s.modes[c.Subject] == "")
+	if !grows || s.bytes <= limit {
+		return nil
+	}
+	return Errorf(NotPermitted, "The registry is full: it holds %d MiB in memory, and the limit is %d MiB. Delete unused "+
+		"subjects permanently, or raise queued.max.request.bytes on all brokers.", s.bytes>>20, limit>>20)
+}
