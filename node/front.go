@@ -74,7 +74,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	f.configured = h.configured
 	options := apiOptions(b, p)
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
-	options.RegistryListener = f.advertisedRegistry
+	options.RegistryListener, options.ReloadTLS = f.advertisedRegistry, b.Channels.Reload
 	options.ExportsTables, options.WritesTable = deps.Exporter != nil, p.writesTable
 	handlers := api.New(options)
 	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)

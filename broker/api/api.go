@@ -61,6 +61,8 @@ type Options struct {
 	Questions Questions
 	// LeaderLogs returns the logs of partitions that other brokers lead, as far as they respond. It may be nil.
 	LeaderLogs func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
+	// ReloadTLS reads the key store and trust store of a listener again, or of all listeners for "". It may be nil.
+	ReloadTLS func(listener string) error
 	// Memory is the node's budget; nil: no request waits for memory.
 	Memory *memory.Budget
 	// Quotas measures what clients take; nil: nobody is limited.

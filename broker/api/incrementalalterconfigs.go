@@ -73,6 +73,9 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	if err == nil {
 		err = h.checkProtection(ctx, c, change)
 	}
+	if err == nil && change.Resource == command.ResourceBroker && !request.ValidateOnly {
+		err = h.reloadStores(asked)
+	}
 	if err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err
 	}
@@ -166,6 +169,25 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 		return nil, err
 	}
 	return ops, settings.CheckBrokerGroups(layers.Lookup)
+}
+
+// reloadStores reloads the key stores and trust stores whose locations a valid request sets. As in Kafka, setting the
+// current location again loads a renewed file before the response.
+func (h *Handlers) reloadStores(asked *kmsg.IncrementalAlterConfigsRequestResource) error {
+	for _, setting := range asked.Configs {
+		for _, key := range []string{"ssl.keystore.location", "ssl.truststore.location"} {
+			prefix, found := strings.CutSuffix(setting.Name, key)
+			if !found || setting.Op != kmsg.IncrementalAlterConfigOpSet || h.options.ReloadTLS == nil {
+				continue
+			}
+			listener := strings.TrimSuffix(strings.TrimPrefix(prefix, settings.ListenerPrefix), ".")
+			if err := h.options.ReloadTLS(listener); err != nil {
+				return fmt.Errorf("failed to reload a key store or trust store, so its previous contents stay in use: %w: %w",
+					err, kafka.InvalidConfig)
+			}
+		}
+	}
+	return nil
 }
 
 // alterGroup changes the settings of a group, which need not exist yet.

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -129,7 +132,24 @@ func (c *Channels) Run(ctx context.Context, signals <-chan os.Signal) error {
 			c.notices.logger.Info("reloading key stores and trust stores")
 		}
 		for _, t := range c.tls {
-			t.renew()
+			_ = t.renew() // logged there, and retried at the next interval
 		}
 	}
+}
+
+// Reload reads the files of a listener again, or those of all listeners for "". An invalid file is not used.
+func (c *Channels) Reload(listener string) error {
+	if c == nil {
+		return nil
+	}
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(c.tls)) {
+		if listener != "" && !strings.EqualFold(listener, name) {
+			continue
+		}
+		if err := c.tls[name].renew(); err != nil {
+			errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
 }

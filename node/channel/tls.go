@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/firnlog/firn/internal/keystore"
@@ -27,8 +28,8 @@ type TLS struct {
 	metrics  metrics
 	scrub    func(error) error
 
-	// These belong to Channels.Run.
-	trouble  string // with the files, as it was logged last
+	mu       sync.Mutex // serializes renew, and guards the fields below
+	trouble  string     // with the files, as it was logged last
 	reminded time.Time
 }
 
@@ -62,7 +63,10 @@ func (t *TLS) watch(conn *tls.Conn, cut func()) {
 // Forget is called when a connection of Accept ends.
 func (t *TLS) Forget(conn *tls.Conn) { t.store.Forget(conn) }
 
-func (t *TLS) renew() {
+// renew reloads the key store and the trust store, and logs the outcome.
+func (t *TLS) renew() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	changed, err := t.store.Reload()
 	if changed {
 		t.metrics.reloads.Inc()
@@ -71,13 +75,14 @@ func (t *TLS) renew() {
 	t.remind()
 	if err == nil {
 		t.trouble = ""
-		return
+		return nil
 	}
 	t.metrics.badReloads.Inc()
 	if err.Error() != t.trouble {
 		t.trouble = err.Error()
 		t.logger.Warn("failed to reload key store or trust store; keeping its previous contents", "reason", t.scrub(err))
 	}
+	return t.scrub(err)
 }
 
 // describe logs the certificate in use, and what clients will not like about it.
