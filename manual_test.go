@@ -1,0 +1,48 @@
+package firn
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The manual is for operators. Tests belong in docs/internals, and only the table of releases has their commits.
+func TestManualNamesNoTestsOrCommits(t *testing.T) {
+	testName := regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z0-9]\w+`)
+	hexWord := regexp.MustCompile(`\b(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b`)
+	example := regexp.MustCompile(`^func \w+|\w{8}(?:-\w{4}){3}-\w{12}`) // a user's own test, or a UUID
+	releaseRow := regexp.MustCompile(`^\| \d+\.\d+ \| `)
+	eachFile(t, func(name string, text []byte) {
+		if folder := path.Dir(name); folder != "docs/guides" && folder != "docs/reference" {
+			return
+		}
+		for number, line := range strings.Split(string(text), "\n") {
+			line = example.ReplaceAllString(line, "")
+			if found := testName.FindString(line); found != "" {
+				t.Errorf("%s:%d names the test %s: move that to docs/internals", name, number+1, found)
+			}
+			if name == "docs/guides/upgrade.md" && releaseRow.MatchString(line) {
+				continue
+			}
+			for _, word := range hexWord.FindAllString(line, -1) {
+				if strings.ContainsAny(word, "abcdef") && strings.ContainsAny(word, "0123456789") {
+					t.Errorf("%s:%d names the commit %s: use its release from docs/guides/upgrade.md", name, number+1, word)
+				}
+			}
+		}
+	})
+}
+
+func TestGuaranteesPageStaysShort(t *testing.T) {
+	const name, maxWords = "docs/reference/guarantees.md", 3500 // a quarter of an hour of reading
+	page, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if words := len(strings.Fields(string(page))); words > maxWords {
+		t.Errorf("%s has %d words, want at most %d: move details to docs/internals/guarantee-details.md",
+			name, words, maxWords)
+	}
+}
