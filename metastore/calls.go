@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/peer"
@@ -41,7 +42,7 @@ func (s *Store) answerCall(ctx context.Context, from peer.Identity, kind byte, r
 		index, outcome := s.answerQuestion(ctx, from.Node, request[0], request[1:])
 		return encodeOutcome(index, outcome)
 	}
-	return nil, fmt.Errorf("RPC kind %q is not supported by this release", kind)
+	return nil, fmt.Errorf("RPC kind %q is not supported by release %s", kind, buildinfo.Release)
 }
 
 // proposeFor has this node, if it leads, append a command of another one.

@@ -52,7 +52,7 @@ func canonical(kind string, value []byte) []byte {
 	if err != nil {
 		return value
 	}
-	tier.EndsInEpochZero = false // 49a8531e stores that epoch as unknown
+	tier.EndsInEpochZero = false // release 0.3 stores that epoch as unknown
 	return encodeTier(tier)
 }
 

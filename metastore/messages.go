@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/quorum"
@@ -128,7 +129,7 @@ func parseReport(data []byte) (reportMessage, error) {
 func parseMessage[T any](what string, data []byte, read func(c *command.Cursor) T) (T, error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != messageVersion {
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	message := read(&c)
 	if err := c.Finish(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -139,7 +140,7 @@ func encodeOutcome(index uint64, outcome applied) ([]byte, error) {
 func parseOutcome(data []byte) (index uint64, outcome applied, err error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != outcomeVersion {
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	index = c.Uvarint()
 	outcome.err = ReadError(&c)
@@ -180,7 +181,7 @@ func parseOutcome(data []byte) (index uint64, outcome applied, err error) {
 		}
 		outcome.result = result
 	default:
-		c.Fail(fmt.Sprintf("result type %d is not supported by this release", kind))
+		c.Fail(fmt.Sprintf("result type %d is not supported by release %s", kind, buildinfo.Release))
 	}
 	if err := c.Finish(); err != nil {
 		return 0, applied{}, fmt.Errorf("parse the result of a command: %w", err)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -31,7 +32,7 @@ func parseVersions[T any](what string, value []byte, newest uint8, read func(*co
 	c := command.NewCursor(value)
 	version := c.Uint8()
 	if version < recordVersion || version > newest {
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	record := read(&c, version)
 	if err := c.Finish(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/metastore/state"
 )
 
@@ -95,7 +96,8 @@ func openSnapshot(source io.Reader) (*snapshotReader, uint64, error) {
 	case !bytes.HasPrefix(header, []byte(snapshotMagic)):
 		return nil, 0, errors.New("not a metadata snapshot")
 	case header[len(snapshotMagic)] != snapshotVersion:
-		return nil, 0, fmt.Errorf("snapshot version %d is not supported by this release", header[len(snapshotMagic)])
+		return nil, 0, fmt.Errorf("snapshot version %d is not supported by release %s",
+			header[len(snapshotMagic)], buildinfo.Release)
 	}
 	return r, binary.BigEndian.Uint64(header[len(snapshotMagic)+1:]), nil
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/admin/health"
 	adminregistry "github.com/firnlog/firn/admin/registry"
-	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/broker/server"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/cluster/schemas"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -83,7 +83,7 @@ func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
 		Hosts: append(httpHosts(b.Config), b.Config.RegistryListener, advertised), Sites: b.Config.HTTPHosts,
 		Service: adminregistry.New(r.schemas, adminregistry.NewMetrics(b.Registerer, r.schemas.Status)).
 			WithAttached(schemaStores(b, r.schemas)).
-			WithIdentity(func() string { return b.Meta.Image().ClusterID.String() }, survey.BuildVersion()),
+			WithIdentity(func() string { return b.Meta.Image().ClusterID.String() }, buildinfo.Current().Version),
 	})
 	parts.Run("schemas", r.schemas.Run)
 	parts.Run("schema registry", func(ctx context.Context) error { return api.Run(ctx, r.listener) })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 func (j *judge) attachments() {
@@ -18,7 +19,8 @@ func (j *judge) attachments() {
 					"in use.")
 		case view.AttachmentOutdated:
 			j.find("attachment_upgrade_needed", view.Warning, one,
-				"The source "+source+" writes a newer format than this release reads, so its topics get no new records.",
+				"The source "+source+" writes a newer format than release "+buildinfo.Release+
+					" reads, so its topics get no new records.",
 				"Upgrade the nodes of this cluster to the source's release.")
 		}
 		if j.UnlistedEndpoint != nil && j.UnlistedEndpoint(a.URL) {

@@ -91,7 +91,7 @@ func TestConcurrentRequestsDoNotExceedTheShareOfPins(t *testing.T) {
 	}
 }
 
-func TestF183OnlyItsOwnerOrAnAdministratorChangesAPin(t *testing.T) {
+func TestOnlyItsOwnerOrAnAdministratorChangesAPin(t *testing.T) {
 	for _, method := range []string{"POST", "DELETE"} {
 		for user, want := range map[string]int{"a": 200, "root": 200, "b": 403} {
 			s, pins := serverOfReaders()

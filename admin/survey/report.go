@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/tiering/owner"
@@ -37,7 +37,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 		disks[i].Growth, disks[i].Watched = w.free[disks[i].Path].Growth()
 	}
 	w.mu.Unlock()
-	report.Node, report.Release, report.Disks = w.NodeID, BuildVersion(), disks
+	report.Node, report.Release, report.Disks = w.NodeID, buildinfo.Current().Version, disks
 	report.Self, report.IgnoredSettings = w.Self(), w.IgnoredSettings()
 	if err := w.MetadataError(); err != nil {
 		report.Unwritable = err.Error()
@@ -69,15 +69,6 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
-}
-
-// BuildVersion names the build of this program.
-func BuildVersion() string {
-	build, known := debug.ReadBuildInfo()
-	if !known || build.Main.Version == "" {
-		return "(devel)"
-	}
-	return build.Main.Version
 }
 
 func (w *Watch) disks() (disks []health.Disk) {

@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -197,7 +198,7 @@ func parseForwarded(data []byte) (req *wire.Request, policy acl.Policy, err erro
 	c := command.NewCursor(data)
 	version := c.Uint8()
 	if version != forwardedAnonymous && version != forwardedWithCaller {
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	req = &wire.Request{
 		Key: int16(c.Int32()), Version: int16(c.Int32()), CorrelationID: c.Int32(), ClientID: c.String(),

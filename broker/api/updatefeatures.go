@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -123,7 +124,8 @@ func (h *Handlers) knownByAll(img *image.Image, name string, level int16) error 
 	}
 	own := image.FeatureRange(h.options.Features[at])
 	if level < own.Min || level > own.Max {
-		return fmt.Errorf("this release supports levels %d to %d: %w", own.Min, own.Max, kafka.InvalidUpdateVersion)
+		return fmt.Errorf("release %s supports levels %d to %d: %w",
+			buildinfo.Release, own.Min, own.Max, kafka.InvalidUpdateVersion)
 	}
 	for _, broker := range img.Brokers {
 		known := image.FeatureRange{}

@@ -89,7 +89,7 @@ func javaSorted(texts []string) []string {
 }
 
 // guids returns all GUIDs under which records may name a version: its own and, if it has metadata or rules,
-// Confluent's and the digest, which release 1f846b96 gave out.
+// Confluent's and the digest, which release 0.4 gave out.
 func (v *Version) guids(sum digest) []string {
 	guids := []string{v.guid, sum.guid()}
 	if v.Metadata != nil || v.RuleSet != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
@@ -94,7 +95,7 @@ func (r *Registrar) answerBeat(ctx context.Context, _ kafka.BrokerID, question [
 func parseQuestion[T any](data []byte, read func(c *command.Cursor) T) (T, error) {
 	c := command.NewCursor(data)
 	if version := c.Uint8(); version != questionVersion {
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	question := read(&c)
 	if err := c.Finish(); err != nil {

@@ -47,10 +47,10 @@ func TestReleasedKindsKeepTheirLetterTransportAndEncoding(t *testing.T) {
 		encoding  Encoding
 		letters   string
 	}{
-		{"49a8531e", ToController, Binary, "RBITQFCMG"}, {"49a8531e", ToBroker | ToController, JSON, "VH"},
-		{"49a8531e", ToBroker, JSON, "KLB"}, {"49a8531e", ToBroker, Binary, "k"}, {"49a8531e", ToBroker, Gob, "ahcdefg"},
-		{"1f846b96", ToController, Binary, "S"}, {"1f846b96", ToController, JSON, "AN"},
-		{"1f846b96", ToBroker, JSON, "UPXr"}, {"1f846b96", ToBroker, Binary, "x"}, {"1f846b96", ToBroker, Gob, "noOEqjw"},
+		{"0.3", ToController, Binary, "RBITQFCMG"}, {"0.3", ToBroker | ToController, JSON, "VH"},
+		{"0.3", ToBroker, JSON, "KLB"}, {"0.3", ToBroker, Binary, "k"}, {"0.3", ToBroker, Gob, "ahcdefg"},
+		{"0.4", ToController, Binary, "S"}, {"0.4", ToController, JSON, "AN"},
+		{"0.4", ToBroker, JSON, "UPXr"}, {"0.4", ToBroker, Binary, "x"}, {"0.4", ToBroker, Gob, "noOEqjw"},
 	} {
 		var letters []byte
 		for _, spec := range Table() {

@@ -2,6 +2,8 @@ package command
 
 import (
 	"fmt"
+
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 // Type tells commands apart in the log. The numbers are for ever; a retired one is never used again.
@@ -202,9 +204,9 @@ type UnknownError struct {
 
 // Error says what to do about it.
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("command %s version %d is not supported by this release: run the release that wrote it, or a "+
+	return fmt.Sprintf("command %s version %d is not supported by release %s: run the release that wrote it, or a "+
 		"newer one",
-		e.Type, e.Version)
+		e.Type, e.Version, buildinfo.Release)
 }
 
 // Decode reads a log entry. The command shares no memory with data.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -224,7 +225,8 @@ func (c *Cursor) reference() Reference {
 	}
 	level := int(data[1]) - kindSegment
 	if !hasKnownVersion(data) || level < LevelLeaf || level > LevelNode {
-		c.Fail(fmt.Sprintf("manifest item of version %d and kind %d is not supported by this release", data[0], data[1]))
+		c.Fail(fmt.Sprintf("manifest item of version %d and kind %d is not supported by release %s",
+			data[0], data[1], buildinfo.Release))
 		return Reference{}
 	}
 	same := readEntry(data)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -144,7 +145,8 @@ func (c *Cursor) segmentEntry() SegmentEntry {
 		return SegmentEntry{}
 	}
 	if !hasKnownVersion(data) || data[1] != kindSegment {
-		c.Fail(fmt.Sprintf("manifest entry of version %d and kind %d is not supported by this release", data[0], data[1]))
+		c.Fail(fmt.Sprintf("manifest entry of version %d and kind %d is not supported by release %s",
+			data[0], data[1], buildinfo.Release))
 		return SegmentEntry{}
 	}
 	return readEntry(data)

@@ -44,7 +44,7 @@ func evidenceOf(before *image.Broker, r *Registration) evidence {
 }
 
 // withoutStaleMarks returns a partition in which no in-sync replica of a leader is marked as restarted. A controller of
-// 49a8531e leaves the marks when it elects such a replica. The others have followed that log since.
+// release 0.3 leaves the marks when it elects such a replica. The others have followed that log since.
 func withoutStaleMarks(p *image.Partition) *image.Partition {
 	if p.Leader == kafka.NoBroker || len(common(p.Restarted, p.ISR)) == 0 {
 		return p

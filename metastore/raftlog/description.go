@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/metastore/state"
 )
 
@@ -90,7 +91,8 @@ func parseDescription(number uint64, value []byte) (description, error) {
 	case c.failed || len(c.data) != 0:
 		return description{}, fmt.Errorf("the description of snapshot %d is corrupt", number)
 	case version != descriptionVersion:
-		return description{}, fmt.Errorf("snapshot %d has version %d, which this release does not support", number, version)
+		return description{}, fmt.Errorf("snapshot %d has version %d, which release %s does not support",
+			number, version, buildinfo.Release)
 	}
 	return d, nil
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 // An entry is stored under its index, 8 bytes big endian, so that keys sort as indexes do. Its value:
@@ -53,7 +55,8 @@ func parseEntry(index uint64, value []byte, entry *raft.Log) error {
 	case c.failed || len(c.data) != 0:
 		return fmt.Errorf("entry %d of the metadata log is corrupt", index)
 	case version != entryVersion:
-		return fmt.Errorf("entry %d of the metadata log has version %d, which this release does not support", index, version)
+		return fmt.Errorf("entry %d of the metadata log has version %d, which release %s does not support",
+			index, version, buildinfo.Release)
 	}
 	*entry = parsed
 	return nil

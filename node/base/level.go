@@ -3,6 +3,7 @@ package base
 import (
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -18,8 +19,8 @@ func (o Options) KnownLevel() int16 {
 
 func (o Options) checkInitialLevel() error {
 	if level, known := o.Config.InitialLevel, o.KnownLevel(); level > known {
-		return fmt.Errorf("firn.initial.version is %d, but this release supports feature levels 0 to %d: lower or remove "+
-			"the setting", level, known)
+		return fmt.Errorf("firn.initial.version is %d, but release %s supports feature levels 0 to %d: lower or remove "+
+			"the setting", level, buildinfo.Release, known)
 	}
 	return nil
 }

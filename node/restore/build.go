@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
@@ -199,8 +200,8 @@ func (r *restoration) checkLevel(target *image.Image) error {
 	case level < command.Level3:
 		return nil
 	case known < command.Level3:
-		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this release offers only level %d: "+
-			"restore it with a newer release", level, known)
+		return fmt.Errorf("the cluster in the bucket is at feature level %d, but release %s offers only level %d: "+
+			"restore it with a newer release", level, buildinfo.Release, known)
 	case r.existing && target.FeatureLevel(command.Feature) < command.Level3:
 		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this node is at level %d: start "+
 			"the node, run `%s` and stop it again, or restore into other directories", level,

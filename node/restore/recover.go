@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
@@ -318,8 +319,8 @@ func (c *recovery) take(known int16) error {
 		brokers: c.left.PlacementBrokers(c.lost), image: c.left.Image, propose: c.propose,
 	}
 	if c.level > max(known, c.survived.FeatureLevel(command.Feature)) {
-		return fmt.Errorf("the cluster has reached feature level %d, but this release offers only level %d: recover it "+
-			"with a newer release", c.level, known)
+		return fmt.Errorf("the cluster has reached feature level %d, but release %s offers only level %d: recover it "+
+			"with a newer release", c.level, buildinfo.Release, known)
 	}
 	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
 	if c.found.Newer {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -113,7 +114,7 @@ func (p *Plan) neededVersion() int {
 
 func (p *Plan) check() error {
 	if p.Version != Version && p.Version != p.neededVersion() {
-		return fmt.Errorf("it has version %d, but this release supports version %d", p.Version, Version)
+		return fmt.Errorf("it has version %d, but release %s supports version %d", p.Version, buildinfo.Release, Version)
 	}
 	if p.Next[p.TopicID] == nil {
 		return errors.New("it has no positions")

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 )
@@ -120,7 +121,8 @@ func (t *Table) committed() (*Plan, error) {
 		return nil, err
 	}
 	if version := properties[keyVersion]; version != strconv.Itoa(Version) {
-		return nil, fmt.Errorf("the table's property %s is %.20q, but this release supports %d", keyVersion, version, Version)
+		return nil, fmt.Errorf("the table's property %s is %.20q, but release %s supports %d",
+			keyVersion, version, buildinfo.Release, Version)
 	}
 	last := &Plan{
 		Version: Version, Number: p.number, ID: p.plan, Topic: properties[keyTopic], TopicID: p.topicID,

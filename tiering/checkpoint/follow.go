@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
@@ -85,7 +86,7 @@ func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte)
 	case watermarksVersion:
 		return w.answerWatermarks(from, &c)
 	default:
-		c.Fail(fmt.Sprintf("version %d is not supported by this release", version))
+		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}
 	index, reports := c.Uvarint(), list(&c, 1+minRefBytes, readReport)
 	if err := c.Finish(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -196,8 +197,8 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 	}
 	version = int(trailer.Version)
 	if version < oldestVersion || version > versionOfLevel9 {
-		return nil, 0, fmt.Errorf("format version %d is not supported by this release, which reads versions %d to %d: %w",
-			version, oldestVersion, versionOfLevel9, ErrNewerFormat)
+		return nil, 0, fmt.Errorf("format version %d is not supported by release %s, which reads versions %d to %d: %w",
+			version, buildinfo.Release, oldestVersion, versionOfLevel9, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {

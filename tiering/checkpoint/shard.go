@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -174,7 +175,7 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 	case shardOfWatermarks:
 		s.marks = readMarks(&c)
 	default:
-		return nil, fmt.Errorf("shard kind %d is not supported by this release: %w", s.kind, ErrNewerFormat)
+		return nil, fmt.Errorf("shard kind %d is not supported by release %s: %w", s.kind, buildinfo.Release, ErrNewerFormat)
 	}
 	return s, c.Finish()
 }

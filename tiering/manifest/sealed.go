@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
@@ -107,8 +108,8 @@ func Parse(data []byte) (*Sealed, error) {
 	case trailer.Kind != segment.KindLeaf && trailer.Kind != segment.KindNode:
 		return nil, fmt.Errorf("the object is of kind %d, not a leaf or a node", trailer.Kind)
 	case trailer.Version != sealedVersion:
-		return nil, fmt.Errorf("the object has format version %d, but this release reads version %d", trailer.Version,
-			sealedVersion)
+		return nil, fmt.Errorf("the object has format version %d, but release %s reads version %d", trailer.Version,
+			buildinfo.Release, sealedVersion)
 	case trailer.ObjectBytes() != int64(len(data)) || trailer.TailBytes < tailName:
 		return nil, fmt.Errorf("the trailer describes an object of %d bytes, but it has %d", trailer.ObjectBytes(), len(data))
 	}

@@ -3,6 +3,8 @@ package segment
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 const (
@@ -53,7 +55,7 @@ func (t *Tail) parsePacking(data []byte) error {
 		return fmt.Errorf("too short: %d bytes", len(data))
 	}
 	if data[0] != codecZstd {
-		return fmt.Errorf("codec %d is not supported by this release", data[0])
+		return fmt.Errorf("codec %d is not supported by release %s", data[0], buildinfo.Release)
 	}
 	dataBytes, lengths := int64At(data, 1), data[packingFixedSize:]
 	if dataBytes <= 0 || dataBytes > maxDataBytes || t.ChunkBytes == 0 || t.ChunkBytes > maxPackedChunkBytes ||

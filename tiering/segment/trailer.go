@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 // Kind tells what an object is.
@@ -109,8 +111,8 @@ func (t Trailer) check() error {
 		return fmt.Errorf("the object is of kind %d, not a segment", t.Kind)
 	}
 	if t.Version != plainVersion && t.Version != packedVersion {
-		return fmt.Errorf("the segment object has format version %d, but this release reads versions %d and %d",
-			t.Version, plainVersion, packedVersion)
+		return fmt.Errorf("the segment object has format version %d, but release %s reads versions %d and %d",
+			t.Version, buildinfo.Release, plainVersion, packedVersion)
 	}
 	return nil
 }

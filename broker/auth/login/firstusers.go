@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -54,7 +55,7 @@ func decodeFirstUsers(data []byte) (credentials []access.Credential, err error) 
 		return nil, err
 	}
 	if file.Version != firstUsersVersion {
-		return nil, fmt.Errorf("version %d is not supported by this release", file.Version)
+		return nil, fmt.Errorf("version %d is not supported by release %s", file.Version, buildinfo.Release)
 	}
 	for _, one := range file.Credentials {
 		mechanism, known := scramMechanism(one.Mechanism)

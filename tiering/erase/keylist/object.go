@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -46,7 +47,7 @@ func Decode(data []byte) (*List, error) {
 	case count < 1 || len(data) > MaxBytes || len(data) != encodedBytes(count):
 		return nil, fmt.Errorf("a key list cannot have %d bytes", len(data))
 	case string(data[:len(magic)]) != magic || data[len(magic)] > 1:
-		return nil, errors.New("the format of the key list is not supported by this release")
+		return nil, fmt.Errorf("the format of the key list is not supported by release %s", buildinfo.Release)
 	case checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]):
 		return nil, errors.New("the key list is corrupt: its checksum does not match")
 	}
