@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -26,7 +27,7 @@ func TestAttachedTopicsNeverBecomeGarbageAndSurviveAReload(t *testing.T) {
 		Commits: []command.SourceCommits{{Group: "g", TopicID: tp.ID, Offsets: []command.SavedOffset{{Offset: 1}}}},
 		Topics:  []command.AttachedTopic{{ID: tp.ID, Name: "a", Origins: []kafka.UUID{source}, Partitions: 2, Brokers: []kafka.BrokerID{1}}},
 		Manifests: []command.AttachedManifest{{
-			Partition: tp, LeaderEpoch: 4, End: 5, Epochs: []command.EpochStart{{Epoch: 4}},
+			Partition: tp, LeaderEpoch: 4, End: 5, Epochs: epochs.History{{Epoch: 4}},
 			Items: []command.Item{command.SegmentEntry{EndOffset: 5, UploadID: kafka.UUID{6}}},
 		}},
 	}
@@ -64,7 +65,7 @@ func TestRecordsOfReadReplicasKeepTheirEncoding(t *testing.T) {
 	const id = "02000000000000000000000000000000"
 	for want, value := range map[string][]byte{
 		"050161000000000000" + id:          encodeTopic(&image.Topic{Name: "a", Source: kafka.UUID{2}}),
-		"03000000000000000000000000010608": encodePartition(&image.Partition{SourceEpochs: []image.EpochStart{{Epoch: 3, StartOffset: 4}}}),
+		"03000000000000000000000000010608": encodePartition(&image.Partition{SourceEpochs: epochs.History{{Epoch: 3, StartOffset: 4}}}),
 		"01" + id + "017501740170" + id + "016b0604": encodeAttachment(&image.Attachment{
 			Cluster: kafka.UUID{2}, URL: "u", Topics: "t", Prefix: "p", Current: kafka.UUID{2}, Checkpoint: "k", CheckpointAt: 3, Revision: 4,
 		}),

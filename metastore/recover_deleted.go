@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -118,8 +119,8 @@ func (r *Recovery) SetDeletedLink(deleted image.DeletedTopic, link *image.TopicL
 func (t *transition) jumpDeletedEpochs() error {
 	for _, deleted := range slices.Collect(t.image.DeletedTopics()) {
 		t.changeDeleted(deleted.Topic.ID, func(_ int, p *image.Partition, _ *image.LastUpload) {
-			p.Epoch += epochJump
-			p.PartitionEpoch += epochJump
+			p.Epoch += epochs.Margin
+			p.PartitionEpoch += versionJump
 		})
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -53,11 +54,8 @@ const (
 	indexJump = 1 << 32
 	// termJump is many times the elections that a quorum can have had without this node.
 	termJump = 1 << 16
-	// epochJump is for the leader epochs of partitions and the versions of manifests. A restore leaves out as much.
-	epochJump = 1000
-	// producerJump is for producer ids: far more than a cluster hands out in the time for which a node can be behind, and
-	// a fraction of producerIDSpan.
-	producerJump = 1 << 30
+	// versionJump is for partition epochs and the versions of manifests. Leader epochs skip epochs.Margin.
+	versionJump = 1000
 )
 
 // recoveringKey is there from the first write of a recovery to its last: no store may run in between.
@@ -209,7 +207,7 @@ func (r *Recovery) Commit(address string) error {
 	for _, make := range []func(*transition) error{
 		func(t *transition) error { return t.alterVoters(command.AlterVoters{Add: []command.Voter{own}}) },
 		func(t *transition) error {
-			_, err := t.setNextProducerID(command.SetNextProducerID{AtLeast: t.image.NextProducerID + producerJump})
+			_, err := t.setNextProducerID(command.SetNextProducerID{AtLeast: t.image.NextProducerID + image.ProducerIDMargin})
 			return err
 		},
 		(*transition).jumpEpochs,
@@ -291,8 +289,8 @@ func (t *transition) jumpEpochs() error {
 		next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
 			for i := range partitions {
 				p := image.Change(partitions, i)
-				p.Epoch += epochJump
-				p.PartitionEpoch += epochJump
+				p.Epoch += epochs.Margin
+				p.PartitionEpoch += versionJump
 			}
 			return partitions
 		})

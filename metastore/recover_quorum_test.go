@@ -37,8 +37,8 @@ func (c *cluster) openRecovery(id kafka.BrokerID, disk vfs.FS) (*Recovery, func(
 	}
 }
 
-// epochs are the leader epoch of the first partition and the next producer id.
-func epochs(img *image.Image, topic string) (kafka.LeaderEpoch, int64) {
+// epochsIn are the leader epoch of the first partition and the next producer id.
+func epochsIn(img *image.Image, topic string) (kafka.LeaderEpoch, int64) {
 	partition, _ := img.Partition(kafka.TopicPartition{Topic: topic})
 	return partition.Epoch, img.NextProducerID
 }
@@ -64,7 +64,7 @@ func TestTheLongestLogBecomesAQuorum(t *testing.T) {
 				c.wipe(2)
 
 				r, done := c.openRecovery(chosen, c.nodes[chosen].fs)
-				epoch, producer := epochs(r.Image(), "events")
+				epoch, producer := epochsIn(r.Image(), "events")
 				before := r.End()
 				if err := r.Commit(host(chosen) + ":9093"); err != nil {
 					t.Fatal(err)
@@ -79,7 +79,7 @@ func TestTheLongestLogBecomesAQuorum(t *testing.T) {
 				if alone := votersOf(m.store.raft.Load()); !slices.Equal(alone, []kafka.BrokerID{chosen}) {
 					t.Errorf("%v vote", alone)
 				}
-				next, nextProducer := epochs(m.store.Image(), "events")
+				next, nextProducer := epochsIn(m.store.Image(), "events")
 				term := m.store.raft.Load().CurrentTerm()
 				if next <= epoch+500 || nextProducer < producer+1<<30 || m.store.Image().Index < before.Index+1<<32 ||
 					term < before.Term+1<<16 || m.store.Image().ClusterID != cluster {

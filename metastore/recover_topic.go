@@ -125,7 +125,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 			endEpoch = before.EndEpoch
 		}
 		t.setTier(tp, p.Epoch, image.TierState{
-			Start: found.Start, End: found.End, Version: max(found.Version, before.Version) + epochJump,
+			Start: found.Start, End: found.End, Version: max(found.Version, before.Version) + versionJump,
 			Bytes: found.Bytes, Segments: found.Segments, EndEpoch: max(endEpoch, 0), EndsInEpochZero: endEpoch == 0,
 			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
 		})

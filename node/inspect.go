@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
@@ -120,7 +121,7 @@ func inspectReplica(p *replica.Partition) Replica {
 func (r Replica) Followers() []replica.FollowerLag { return r.partition.FollowerLags() }
 
 // Epochs returns where each leader epoch starts.
-func (r Replica) Epochs() []storage.EpochEntry { return slices.Clone(r.log.Epochs()) }
+func (r Replica) Epochs() epochs.History { return slices.Clone(r.log.Epochs()) }
 
 // EpochAt returns the leader epoch of the record at an offset.
 func (r Replica) EpochAt(offset int64) kafka.LeaderEpoch { return r.log.EpochAt(offset) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -55,7 +56,7 @@ func BenchmarkUndoTopic(b *testing.B) {
 		must(n.base.Logs.CreateAll([]storage.NewLog{{
 			TopicPartition: kafka.TopicPartition{Topic: topic.Name, Partition: i}, TopicID: topic.ID,
 			Config:   n.base.LogConfig(img, &image.Topic{Name: topic.Name, Configs: topic.Configs}),
-			Restored: &storage.RestoredLog{Remote: storage.RemoteRange{EndOffset: end}, Epochs: []storage.EpochEntry{{}}},
+			Restored: &storage.RestoredLog{Remote: storage.RemoteRange{EndOffset: end}, Epochs: epochs.History{{}}},
 		}})[0].Err)
 	}
 	results, err := n.base.Meta.Propose(b.Context(), command.RestoreTopics{Topics: []command.RestoredTopic{topic}})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/restore"
@@ -14,7 +15,7 @@ import (
 
 // movedBack returns a leader with [0, 5) in the bucket, which has forgotten the leader epochs below offset 10 and has a
 // sealed segment up to 15. It also returns the epochs of the whole log.
-func movedBack(t *testing.T) (*broker, []storage.EpochEntry) {
+func movedBack(t *testing.T) (*broker, epochs.History) {
 	t.Helper()
 	s := usual()
 	s.recalls = true

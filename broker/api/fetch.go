@@ -298,14 +298,10 @@ func (c *fetchCall) answer(wanted *fetchPartition, result *replica.FetchResult) 
 	if c.isolation == replica.ReadCommitted && result.Err == nil || unknown(answer.ErrorCode) {
 		answer.AbortedTransactions = abortedIn(result)
 	}
-	for i := 0; i < len(result.Epochs) && result.Size() > 0; i++ {
-		answer.EpochStarts = append(answer.EpochStarts, wire.EpochStart(result.Epochs[i]))
+	if len(result.Epochs) > 0 && result.Size() > 0 {
+		answer.EpochStarts = result.Epochs
 	}
-	if result.Diverging != nil {
-		answer.DivergingEpoch = &wire.EpochEndOffset{
-			Epoch: result.Diverging.Epoch, EndOffset: result.Diverging.EndOffset,
-		}
-	}
+	answer.DivergingEpoch = result.Diverging
 	switch answer.ErrorCode {
 	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch:
 		if c.version >= fetchLeaderHintsFrom {

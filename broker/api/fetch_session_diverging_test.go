@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 )
 
 // A follower that truncates to the leader's log end gets no records, so nothing else tells it the high watermark.
@@ -12,7 +12,7 @@ func TestAFetchSessionRepeatsTheHighWatermarkAfterADivergence(t *testing.T) {
 	var session fetchSession
 	var entry sessionEntry
 	var result replica.FetchResult
-	result.HighWatermark, result.Diverging = 5, &storage.EpochEndOffset{EndOffset: 5}
+	result.HighWatermark, result.Diverging = 5, &epochs.End{EndOffset: 5}
 	session.changed(&entry, &result)
 	result.Diverging = nil
 	if !session.changed(&entry, &result) {

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -129,7 +130,7 @@ func (j *memoryJournal) Bounds() Bounds {
 	return Bounds{Start: j.log.start, HighWatermark: j.log.highWatermark, End: j.log.end, Cleaned: j.log.cleaned}
 }
 
-func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
+func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) epochs.End {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	known, end := kafka.NoLeaderEpoch, int64(-1)
@@ -142,7 +143,7 @@ func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, in
 			end = j.log.epochs[i+1].start
 		}
 	}
-	return known, end
+	return epochs.End{Epoch: known, EndOffset: end}
 }
 
 func (j *memoryJournal) breakReads(err error) {

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -45,7 +46,7 @@ type Journal interface {
 	// Bounds are of one moment.
 	Bounds() Bounds
 	// EpochEnd answers as OffsetForLeaderEpoch: the largest leader epoch at or below the given one, and where it ended.
-	EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64)
+	EpochEnd(epoch kafka.LeaderEpoch) epochs.End
 }
 
 // Store is the part of the state database that holds the views.

@@ -98,9 +98,9 @@ func (s *Shard) answer() {
 	if len(waiters) == 0 {
 		return
 	}
-	epoch, end := s.journal.EpochEnd(s.epoch) // asked after the read, and so after any cut before that
+	end := s.journal.EpochEnd(s.epoch) // asked after the read, and so after any cut before that
 	for _, w := range waiters {
-		if epoch == s.epoch && w.end <= end {
+		if end.Covers(s.epoch, w.end) {
 			w.done(nil)
 		} else {
 			w.done(s.notCoordinator())
@@ -241,8 +241,7 @@ func (s *Shard) fits(bounds Bounds) bool {
 	if s.view.epoch == kafka.NoLeaderEpoch {
 		return true
 	}
-	known, end := s.journal.EpochEnd(s.view.epoch)
-	return known == s.view.epoch && s.view.applied <= min(end, bounds.End)
+	return s.journal.EpochEnd(s.view.epoch).Covers(s.view.epoch, s.view.applied) && s.view.applied <= bounds.End
 }
 
 const maxOffset = int64(1<<63 - 1)

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -289,11 +289,9 @@ func fetched(one *kmsg.FetchResponseTopicPartition) replica.Fetched {
 	if one.ErrorCode != 0 {
 		answer.Err = kafka.Errno(one.ErrorCode)
 	}
-	for _, start := range wire.EpochStarts(&one.UnknownTags) {
-		answer.Epochs = append(answer.Epochs, storage.EpochEntry(start))
-	}
+	answer.Epochs = wire.EpochStarts(&one.UnknownTags)
 	if one.DivergingEpoch.EndOffset >= 0 {
-		answer.Diverging = &storage.EpochEndOffset{
+		answer.Diverging = &epochs.End{
 			Epoch: kafka.LeaderEpoch(one.DivergingEpoch.Epoch), EndOffset: one.DivergingEpoch.EndOffset,
 		}
 	}

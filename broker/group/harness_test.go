@@ -24,6 +24,7 @@ import (
 	"github.com/firnlog/firn/broker/group/consumer"
 	"github.com/firnlog/firn/broker/group/share"
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
 )
@@ -115,10 +116,10 @@ func (j *memoryJournal) Bounds() coordinator.Bounds {
 	return coordinator.Bounds{HighWatermark: j.high, End: j.end}
 }
 
-func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
+func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) epochs.End {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return epoch, j.end
+	return epochs.End{Epoch: epoch, EndOffset: j.end}
 }
 
 // memoryStore is a coordinator.Store in memory.

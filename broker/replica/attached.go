@@ -21,22 +21,9 @@ func (p *Partition) applyAttached(spec *image.Partition, next *leadership) {
 	if spec.Tier == nil {
 		next.leader = kafka.NoBroker
 	} else {
-		epochs := make([]storage.EpochEntry, len(spec.SourceEpochs))
-		for i, start := range spec.SourceEpochs {
-			epochs[i] = start
-		}
-		p.log.SetAttached(storage.RemoteRange{StartOffset: spec.Tier.Start, EndOffset: spec.Tier.End}, epochs)
+		p.log.SetAttached(storage.RemoteRange{StartOffset: spec.Tier.Start, EndOffset: spec.Tier.End}, spec.SourceEpochs)
 	}
 	p.state.Store(next)
-}
-
-// sourceEpochEnd returns where an epoch ends in an attached log. Elections in this cluster never end one. An epoch that
-// is newer than the known ones is still open: the manifest may be ahead of the list of epochs.
-func sourceEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) storage.EpochEndOffset {
-	if epoch > log.LatestEpoch() {
-		return storage.EpochEndOffset{Epoch: epoch, EndOffset: log.EndOffset()}
-	}
-	return log.EndOffsetForEpoch(epoch)
 }
 
 // readAttached is read for an attached partition. An offset beyond the end is one that the source has not uploaded yet,
@@ -50,8 +37,7 @@ func readAttached(log *storage.Log, f *FetchPartition, params *FetchParams, maxB
 		}), nil
 	}
 	// Only an epoch that is known to have ended before the offset shows that the reader has other records.
-	if epochs := log.Epochs(); len(epochs) > 0 && f.LastFetchedEpoch != kafka.NoLeaderEpoch &&
-		f.LastFetchedEpoch < epochs[len(epochs)-1].Epoch {
+	if f.LastFetchedEpoch != kafka.NoLeaderEpoch && f.LastFetchedEpoch < log.LatestEpoch() {
 		if end := log.EndOffsetForEpoch(f.LastFetchedEpoch); end.EndOffset >= 0 && end.EndOffset < f.Offset {
 			result.Diverging = &end
 			return result, nil

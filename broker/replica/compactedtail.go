@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -18,13 +19,13 @@ import (
 const maxEpochsAhead = 256
 
 // epochsAhead returns the leader epochs from a follower's fetch offset on, unless it has reached the current one.
-func epochsAhead(log *storage.Log, f *FetchPartition) []storage.EpochEntry {
+func epochsAhead(log *storage.Log, f *FetchPartition) epochs.History {
 	if f.LastFetchedEpoch >= f.CurrentLeaderEpoch || f.Partition.Linked() && f.LastFetchedEpoch >= log.LatestEpoch() {
 		return nil
 	}
-	epochs := log.Epochs()
-	next := sort.Search(len(epochs), func(i int) bool { return epochs[i].StartOffset > f.Offset })
-	return epochs[max(next-1, len(epochs)-maxEpochsAhead, 0):]
+	history := log.Epochs()
+	next := sort.Search(len(history), func(i int) bool { return history[i].StartOffset > f.Offset })
+	return history[max(next-1, len(history)-maxEpochsAhead, 0):]
 }
 
 // appendWithEpochs appends the records of a response, and starts their epochs where the leader does.

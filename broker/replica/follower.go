@@ -8,7 +8,9 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -36,10 +38,10 @@ type Fetched struct {
 	LogStartOffset int64
 	Cleaned        int64 // how far all other replicas are
 	// Epochs say where leader epochs start, if compaction may have removed their first records.
-	Epochs []storage.EpochEntry
+	Epochs epochs.History
 	// Diverging is set instead of records where the leader's log is another than the follower's: the newest epoch that
 	// both may have, and where it ends in the leader's.
-	Diverging *storage.EpochEndOffset
+	Diverging *epochs.End
 	// LastStableOffset shows whether the leader knows a transaction that is open here.
 	LastStableOffset int64
 }
@@ -235,10 +237,7 @@ func (f *leadersChanged) note(p *Partition) {
 	f.mu.Lock()
 	f.changed = append(f.changed, p)
 	f.mu.Unlock()
-	select {
-	case f.signal <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
+	retry.Wake(f.signal)
 }
 
 // noteLeader tells the fetcher of another leadership, unless this broker leads and has led before.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -15,7 +15,7 @@ import (
 // What a follower has left of its log, whose records are each of an epoch, once its leader has answered.
 func TestAFollowerGivesUpWhatItsLeaderDoesNotHave(t *testing.T) {
 	diverging := func(epoch kafka.LeaderEpoch, end int64) Fetched {
-		return Fetched{Diverging: &storage.EpochEndOffset{Epoch: epoch, EndOffset: end}}
+		return Fetched{Diverging: &epochs.End{Epoch: epoch, EndOffset: end}}
 	}
 	outOfRange := func(start int64) Fetched { return Fetched{Err: kafka.OffsetOutOfRange, LogStartOffset: start} }
 	notLeader := Fetched{Err: kafka.NotLeaderOrFollower}
@@ -102,7 +102,7 @@ func TestAFollowerReportsOnlyLocalRecordsAsLost(t *testing.T) {
 		if _, err := p.log.MoveLocalStart(deleted, "retention"); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.TakeFetched(4, Fetched{Diverging: &storage.EpochEndOffset{Epoch: 1, EndOffset: 2}}); err != nil {
+		if err := p.TakeFetched(4, Fetched{Diverging: &epochs.End{Epoch: 1, EndOffset: 2}}); err != nil {
 			t.Fatal(err)
 		}
 		if strings.Contains(logged.String(), "committed records are lost") != lost {
@@ -125,7 +125,7 @@ func TestALateResponseOfAFormerLeaderIsNotReportedAsALoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.log.SetHighWatermark(3)
-	err := p.TakeFetched(4, Fetched{Diverging: &storage.EpochEndOffset{Epoch: 1, EndOffset: 2}})
+	err := p.TakeFetched(4, Fetched{Diverging: &epochs.End{Epoch: 1, EndOffset: 2}})
 	if !errors.Is(err, kafka.FencedLeaderEpoch) || p.log.EndOffset() != 3 {
 		t.Errorf("the log ends at %d, and the error is %v", p.log.EndOffset(), err)
 	}
@@ -188,7 +188,7 @@ func TestAFollowerThatDivergesAtTheLeadersLogStartKeepsNoRecord(t *testing.T) {
 		}
 		p := m.follow(t, replicated(4, 2, 1))
 		log, _ := p.Log()
-		diverging := &storage.EpochEndOffset{Epoch: log.EpochAt(0), EndOffset: 3}
+		diverging := &epochs.End{Epoch: log.EpochAt(0), EndOffset: 3}
 		if err := p.TakeFetched(4, Fetched{LogStartOffset: leaderStart, Diverging: diverging}); err != nil {
 			t.Fatal(err)
 		}

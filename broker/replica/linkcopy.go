@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -62,7 +63,7 @@ func (c Copy) Append(records []byte, sourceEnd int64) error {
 
 // SetSourceEnd notes the current leader epoch and high watermark of a source that has confirmed the log, or nil if
 // they are unknown.
-func (c Copy) SetSourceEnd(end *storage.EpochEndOffset) {
+func (c Copy) SetSourceEnd(end *epochs.End) {
 	if c.sourceEnd.Store(end); end != nil {
 		c.log.HoldUploads(false)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -112,29 +113,17 @@ func (p *Partition) Settled(epoch kafka.LeaderEpoch) bool {
 	})
 }
 
-// linkedEpochEnd returns where an epoch ends, as if the leader's own epoch started at the end of the log.
-func linkedEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) storage.EpochEndOffset {
-	end := log.EndOffset() // before the epochs: an append in between must not extend the wrong one
-	switch latest := log.LatestEpoch(); {
-	case epoch <= latest:
-		return log.EndOffsetForEpoch(epoch)
-	case latest == kafka.NoLeaderEpoch:
-		return storage.EpochEndOffset{Epoch: epoch, EndOffset: end}
-	default:
-		return storage.EpochEndOffset{Epoch: latest, EndOffset: end}
-	}
-}
-
-// consumerEpochEnd is linkedEpochEnd for a consumer, which may have read further at the source.
-func (p *Partition) consumerEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) (storage.EpochEndOffset, error) {
-	end, source := linkedEpochEnd(log, epoch), p.sourceEnd.Load()
+// consumerEpochEnd returns where an epoch of a linked log ends for a consumer, which may be further at the source.
+func (p *Partition) consumerEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) (epochs.End, error) {
+	history, logEnd := log.EpochsAndEnd()
+	end, source := history.ClosedEndOf(epoch, logEnd), p.sourceEnd.Load()
 	state := p.state.Load()
 	switch cut, resumed := p.linkCut(state); {
 	case resumed && cut.Epoch <= epoch && epoch < state.epoch && log.LatestEpoch() < cut.Epoch:
 		end.EndOffset = min(end.EndOffset, cut.Offset) // the records of that epoch were discarded
 	case source == nil || source.EndOffset <= log.EndOffset() || epoch < max(log.LatestEpoch(), 0):
 	case epoch >= source.Epoch:
-		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: source.EndOffset}
+		end = epochs.End{Epoch: epoch, EndOffset: source.EndOffset}
 	case epoch > end.Epoch:
 		return end, fmt.Errorf("leader epoch %d of %s is not copied yet: %w", epoch, p.topicPartition,
 			kafka.OffsetNotAvailable)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -45,15 +46,15 @@ func (p *Partition) erasedEnd(log *storage.Log) (end int64) {
 		if e.TopicID != p.id.ID || int(p.id.Partition) >= len(e.Partitions) {
 			continue
 		}
-		covered, epochs := e.Partitions[p.id.Partition], log.Epochs()
+		covered, history := e.Partitions[p.id.Partition], log.Epochs()
 		if log.LatestEpoch() < covered.Epoch { // lost records of earlier epochs are covered at any offset
 			return log.EndOffset()
 		}
-		at := slices.IndexFunc(epochs, func(entry storage.EpochEntry) bool { return entry.Epoch >= covered.Epoch })
+		at := slices.IndexFunc(history, func(entry epochs.Start) bool { return entry.Epoch >= covered.Epoch })
 		if at >= 0 {
-			end = max(end, epochs[at].StartOffset)
+			end = max(end, history[at].StartOffset)
 		}
-		if at < 0 || epochs[at].Epoch == covered.Epoch {
+		if at < 0 || history[at].Epoch == covered.Epoch {
 			end = max(end, covered.End)
 		}
 	}

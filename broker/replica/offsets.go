@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -179,24 +180,25 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 
 // EndOffsetForEpoch answers OffsetForLeaderEpoch (KIP-101, KIP-279): the largest epoch at or below the one asked for,
 // and where it ended.
-func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (storage.EpochEndOffset, error) {
+func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.End, error) {
 	log, err := p.leaderLog(current)
 	if err == nil && p.mayBeOvertaken(log, unknownOffset, epoch) {
 		err = ErrIsolated
 	}
 	if err != nil {
-		return storage.EpochEndOffset{Epoch: kafka.NoLeaderEpoch, EndOffset: unknownOffset}, err
+		return epochs.Unknown(), err
 	}
-	end := log.EndOffsetForEpoch(epoch)
+	history, logEnd := log.EpochsAndEnd()
+	end := history.EndOf(epoch, logEnd)
 	if p.Attached() {
-		end = sourceEpochEnd(log, epoch)
+		end = history.OpenEndOf(epoch, logEnd)
 	} else if p.Linked() {
 		if end, err = p.consumerEpochEnd(log, epoch); err != nil {
 			return end, err
 		}
 	}
 	if start := log.ShownStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
-		end = storage.EpochEndOffset{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
+		end = epochs.End{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
 	}
 	return end, nil
 }

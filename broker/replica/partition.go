@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -61,7 +62,7 @@ type Partition struct {
 	reportsLocalStart bool // as of the last image; the manager's applying guards it
 
 	// Of the leader of a linked partition: see Copy.
-	sourceEnd  atomic.Pointer[storage.EpochEndOffset]
+	sourceEnd  atomic.Pointer[epochs.End]
 	resumedIn  atomic.Int32 // see Copy.JustResumed
 	truncation atomic.Pointer[sourceTruncation]
 }

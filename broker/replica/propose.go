@@ -54,10 +54,7 @@ func (w *isrQueue) add(p *Partition) {
 	if known {
 		return
 	}
-	select {
-	case w.some <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
+	retry.Wake(w.some)
 }
 
 // rest lets a partition wait before it asks again.

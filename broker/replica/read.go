@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -44,14 +45,14 @@ type FetchResult struct {
 	// Cleaned tells a follower how far all other replicas of a compacted partition are cleaned.
 	Cleaned int64
 	// Epochs tell a follower where the leader epochs of the records start.
-	Epochs []storage.EpochEntry
+	Epochs epochs.History
 	// AtEnd says that the reader has all it may have.
 	AtEnd bool
 	// Referral, if there is one, has the consumer ask ReadReplica.
 	Referral    Referral
 	ReadReplica kafka.BrokerID
 	// Diverging is set instead of records when the reader's log and ours disagree (KIP-595).
-	Diverging *storage.EpochEndOffset
+	Diverging *epochs.End
 
 	// The records: a range of a file, or bytes that came from the object store. Hold keeps them valid, too.
 	Region vfs.Region
@@ -234,11 +235,11 @@ func (m *Manager) readLocal(log *storage.Log, req storage.ReadRequest) (storage.
 
 // divergence compares the epoch of the reader's last record with our lineage. Where that does not know the epoch at all
 // the result has none either.
-func divergence(log *storage.Log, f *FetchPartition) (ours storage.EpochEndOffset, differs bool) {
-	ours = log.EndOffsetForEpoch(f.LastFetchedEpoch)
+func divergence(log *storage.Log, f *FetchPartition) (ours epochs.End, differs bool) {
+	history, end := log.EpochsAndEnd()
+	ours = history.EndOf(f.LastFetchedEpoch, end)
 	if ours.Epoch == kafka.NoLeaderEpoch && f.Partition.Linked() {
-		ours = linkedEpochEnd(log, f.LastFetchedEpoch)
+		ours = history.ClosedEndOf(f.LastFetchedEpoch, end)
 	}
-	differs = ours.Epoch < f.LastFetchedEpoch || ours.EndOffset < f.Offset
-	return ours, differs && !breakage.NoEpochCheck
+	return ours, !ours.Covers(f.LastFetchedEpoch, f.Offset) && !breakage.NoEpochCheck
 }

@@ -50,10 +50,7 @@ func (m *Manager) keepOpening(ctx context.Context) {
 
 // openSoon has keepOpening look at all partitions.
 func (m *Manager) openSoon() {
-	select {
-	case m.unserved <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
+	retry.Wake(m.unserved)
 }
 
 // reportUnserved logs the partitions that have got no log. Those that another replica serves recover automatically, and

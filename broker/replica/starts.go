@@ -75,11 +75,7 @@ func (p *Partition) recordDeletion(ctx context.Context, offset int64) error {
 // repeatDeletion applies a DeleteRecords that this replica has missed, before it serves as the leader.
 func (p *Partition) repeatDeletion(deleted image.Deletion) error {
 	start := min(deleted.Offset, p.log.EndOffset())
-	for _, entry := range p.log.Epochs() {
-		if entry.Epoch > deleted.Epoch {
-			start = min(start, entry.StartOffset)
-		}
-	}
+	start = p.log.Epochs().Clamp(deleted.Epoch, start)
 	p.repeated.Store(start)
 	if start <= p.log.LogStartOffset() {
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // A broker whose disk hangs, or that is cut off, cannot follow the metadata and would go on acting as a leader. The
@@ -77,10 +78,7 @@ func (p *Partition) mayBeOvertaken(log *storage.Log, offset int64, epoch kafka.L
 }
 
 func (m *Manager) wakeSoon() {
-	select {
-	case m.steppedAside <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
+	retry.Wake(m.steppedAside)
 }
 
 // wakeWaiting completes the requests that wait for a partition from which this broker has stepped aside.

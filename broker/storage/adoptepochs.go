@@ -7,13 +7,14 @@ import (
 	"sort"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // AppendWithEpochs calls appendAll, which appends fetched batches, and starts their epochs where the leader does.
 // Only the leader knows where an epoch started whose first batches compaction has removed. Recovery cannot find such a
 // start in the batches, so it reaches the epoch file before they are written. Entries that contradict them are ignored.
-func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []EpochEntry,
+func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders epochs.History,
 	appendAll func() error,
 ) error {
 	first, _, err := record.Next(records)
@@ -35,7 +36,7 @@ func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders 
 
 // announceEpochs makes the next flush write the epochs that the log will have after some batches, and reports true,
 // unless the batches alone imply them. Recovery ignores entries beyond the log end.
-func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []EpochEntry) bool {
+func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders epochs.History) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	from := l.endOffset.Load()
@@ -52,7 +53,7 @@ func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders []
 }
 
 // adoptEpochs corrects the epochs from an offset to the log end, and reports whether the epoch file must be rewritten.
-func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders []EpochEntry) (stale bool) {
+func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders epochs.History) (stale bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stale = l.checkFollowing(epoch) == nil && l.epochs.adopt(leaders, from, firstBatch, l.endOffset.Load())
@@ -66,7 +67,7 @@ func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leade
 }
 
 // epochsToWrite returns the entries of the epoch file. It needs mu.
-func (l *Log) epochsToWrite() []EpochEntry {
+func (l *Log) epochsToWrite() epochs.History {
 	if l.announcedEpochs != nil {
 		return l.announcedEpochs
 	}
@@ -77,7 +78,7 @@ func (l *Log) epochsToWrite() []EpochEntry {
 }
 
 // adopt merges a leader's entries into those of the offsets [from, end), and reports whether anything has changed.
-func (e *leaderEpochs) adopt(leaders []EpochEntry, from, firstBatch, end int64) bool {
+func (e *leaderEpochs) adopt(leaders epochs.History, from, firstBatch, end int64) bool {
 	kept := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].StartOffset >= from })
 	if kept == len(e.entries) {
 		return false // no epoch has started
@@ -85,20 +86,20 @@ func (e *leaderEpochs) adopt(leaders []EpochEntry, from, firstBatch, end int64) 
 	candidates := slices.Clone(e.entries[kept:])
 	for _, entry := range leaders {
 		if entry.StartOffset < end {
-			candidates = append(candidates, EpochEntry{Epoch: entry.Epoch, StartOffset: max(entry.StartOffset, from)})
+			candidates = append(candidates, epochs.Start{Epoch: entry.Epoch, StartOffset: max(entry.StartOffset, from)})
 		}
 	}
-	slices.SortFunc(candidates, func(a, b EpochEntry) int {
+	slices.SortFunc(candidates, func(a, b epochs.Start) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.StartOffset, b.StartOffset))
 	})
 	merged := leaderEpochs{entries: e.entries[:kept]}
 	for _, entry := range candidates {
 		merged.assign(entry.Epoch, entry.StartOffset)
 	}
-	contradicted := func(own EpochEntry) bool { // an emptied log keeps an entry without a batch at its log start offset
-		return own.StartOffset >= firstBatch && merged.at(own.StartOffset) != own.Epoch
+	contradicted := func(own epochs.Start) bool { // an emptied log keeps an entry without a batch at its log start offset
+		return own.StartOffset >= firstBatch && merged.entries.At(own.StartOffset) != own.Epoch
 	}
-	if merged.latest() != e.latest() || slices.ContainsFunc(e.entries[kept:], contradicted) ||
+	if merged.entries.Latest() != e.entries.Latest() || slices.ContainsFunc(e.entries[kept:], contradicted) ||
 		slices.Equal(merged.entries, e.entries) {
 		return false
 	}

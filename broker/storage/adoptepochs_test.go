@@ -7,20 +7,22 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 // A follower whose log ended at 10 has copied batches of epoch 1, of epoch 4 from 30 on and of epoch 5 from 40 to 50.
 func TestAFollowerAdoptsTheEpochStartsOfItsLeader(t *testing.T) {
-	own := []EpochEntry{{1, 0}, {4, 30}, {5, 40}}
-	for name, c := range map[string]struct{ leaders, want []EpochEntry }{
+	own := epochs.History{epochFrom(1, 0), epochFrom(4, 30), epochFrom(5, 40)}
+	for name, c := range map[string]struct{ leaders, want epochs.History }{
 		"the same":              {own, own},
-		"first batches removed": {[]EpochEntry{{1, 0}, {4, 12}, {5, 35}}, []EpochEntry{{1, 0}, {4, 12}, {5, 35}}},
-		"a whole epoch removed": {[]EpochEntry{{2, 10}, {4, 20}}, []EpochEntry{{1, 0}, {2, 10}, {4, 20}, {5, 40}}},
-		"only the newest":       {[]EpochEntry{{5, 35}, {6, 50}}, []EpochEntry{{1, 0}, {4, 30}, {5, 35}}},
-		"before the fetch":      {[]EpochEntry{{4, 5}}, []EpochEntry{{1, 0}, {4, 10}, {5, 40}}},
-		"against a batch":       {[]EpochEntry{{5, 25}}, own},
-		"against the last one":  {[]EpochEntry{{6, 45}}, own},
+		"first batches removed": {epochs.History{epochFrom(1, 0), epochFrom(4, 12), epochFrom(5, 35)}, epochs.History{epochFrom(1, 0), epochFrom(4, 12), epochFrom(5, 35)}},
+		"a whole epoch removed": {epochs.History{epochFrom(2, 10), epochFrom(4, 20)}, epochs.History{epochFrom(1, 0), epochFrom(2, 10), epochFrom(4, 20), epochFrom(5, 40)}},
+		"only the newest":       {epochs.History{epochFrom(5, 35), epochFrom(6, 50)}, epochs.History{epochFrom(1, 0), epochFrom(4, 30), epochFrom(5, 35)}},
+		"before the fetch":      {epochs.History{epochFrom(4, 5)}, epochs.History{epochFrom(1, 0), epochFrom(4, 10), epochFrom(5, 40)}},
+		"against a batch":       {epochs.History{epochFrom(5, 25)}, own},
+		"against the last one":  {epochs.History{epochFrom(6, 45)}, own},
 	} {
 		epochs := leaderEpochs{entries: slices.Clone(own)}
 		changed := epochs.adopt(c.leaders, 10, 10, 50)
@@ -31,7 +33,7 @@ func TestAFollowerAdoptsTheEpochStartsOfItsLeader(t *testing.T) {
 }
 
 // appendAfterGap appends a batch of epoch 4 at offset 8, and calls appended before the log adopts the leader's epochs.
-func appendAfterGap(l *Log, leaders []EpochEntry, appended func() error) error {
+func appendAfterGap(l *Log, leaders epochs.History, appended func() error) error {
 	batch := sent(batchOf(1, 1000), 8, 4)
 	return l.AppendWithEpochs(5, batch, leaders, func() error {
 		_, err := l.AppendFetched(5, batch)
@@ -40,7 +42,7 @@ func appendAfterGap(l *Log, leaders []EpochEntry, appended func() error) error {
 }
 
 // epochsAfterKill returns the epochs that the log would have if its process were killed now.
-func epochsAfterKill(t *testing.T, d *disk) []EpochEntry {
+func epochsAfterKill(t *testing.T, d *disk) epochs.History {
 	t.Helper()
 	killed := &disk{fs: d.fs.(*vfs.Mem).KillClone(), store: &memoryStore{values: maps.Clone(d.store.values)}}
 	m, l := killed.open(t, Config{})
@@ -53,7 +55,7 @@ func epochsAfterKill(t *testing.T, d *disk) []EpochEntry {
 
 func TestAKillRightAfterAnAppendKeepsTheEpochStartsOfTheLeader(t *testing.T) {
 	d, m, l := follower(t, Config{})
-	want := []EpochEntry{{2, 0}, {3, 3}, {4, 5}}
+	want := epochs.History{epochFrom(2, 0), epochFrom(3, 3), epochFrom(4, 5)}
 	err := appendAfterGap(l, want, func() error {
 		if got := epochsAfterKill(t, d); !slices.Equal(got, want) {
 			t.Errorf("the epochs are %v, want %v", got, want)
@@ -68,7 +70,7 @@ func TestAKillRightAfterAnAppendKeepsTheEpochStartsOfTheLeader(t *testing.T) {
 // The next leader may have records of the previous epoch at those offsets.
 func TestTheEpochStartsOfAFailedAppendAreForgotten(t *testing.T) {
 	d, m, l := follower(t, Config{})
-	err := l.AppendWithEpochs(5, sent(batchOf(1, 1000), 8, 4), []EpochEntry{{4, 5}}, func() error { return ErrNoSpace })
+	err := l.AppendWithEpochs(5, sent(batchOf(1, 1000), 8, 4), epochs.History{epochFrom(4, 5)}, func() error { return ErrNoSpace })
 	if !errors.Is(err, ErrNoSpace) {
 		t.Fatal(err)
 	}
@@ -76,7 +78,7 @@ func TestTheEpochStartsOfAFailedAppendAreForgotten(t *testing.T) {
 	if _, err := l.AppendFetched(6, sent(batchOf(9, 1000), 3, 2)); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := epochsAfterKill(t, d), []EpochEntry{{2, 0}}; !slices.Equal(got, want) {
+	if got, want := epochsAfterKill(t, d), (epochs.History{epochFrom(2, 0)}); !slices.Equal(got, want) {
 		t.Errorf("the epochs are %v, want %v", got, want)
 	}
 	if err := m.Close(); err != nil {
@@ -94,7 +96,7 @@ func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 	if err := l.MoveLogStart(3); err != nil {
 		t.Fatal(err)
 	}
-	want := []EpochEntry{{4, 3}}
+	want := epochs.History{epochFrom(4, 3)}
 	if err := appendAfterGap(l, want, func() error { return nil }); err != nil || !slices.Equal(l.Epochs(), want) {
 		t.Errorf("the epochs are %v, want %v; error: %v", l.Epochs(), want, err)
 	}
@@ -106,14 +108,14 @@ func TestAnEmptyFollowerAdoptsAnEpochThatStartsAtItsLogStart(t *testing.T) {
 // The epoch file starts at the log start offset, and recovery also reads the batches below it.
 func TestRecoveryKeepsTheStartOfAnEpochWhoseFirstBatchesAreCompacted(t *testing.T) {
 	d, m, l := follower(t, Config{})
-	if err := appendAfterGap(l, []EpochEntry{{4, 3}}, l.Flush); err != nil {
+	if err := appendAfterGap(l, epochs.History{epochFrom(4, 3)}, l.Flush); err != nil {
 		t.Fatal(err)
 	}
 	l.SetHighWatermark(9)
 	if err := errors.Join(l.MoveLogStart(1), l.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := epochsAfterKill(t, d), []EpochEntry{{2, 1}, {4, 3}}; !slices.Equal(got, want) {
+	if got, want := epochsAfterKill(t, d), (epochs.History{epochFrom(2, 1), epochFrom(4, 3)}); !slices.Equal(got, want) {
 		t.Errorf("the epochs are %v, want %v", got, want)
 	}
 	if err := m.Close(); err != nil {
@@ -147,4 +149,8 @@ func TestACrashThatLosesANewLogStartOffsetKeepsTheFirstEpochs(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func epochFrom(epoch kafka.LeaderEpoch, offset int64) epochs.Start {
+	return epochs.Start{Epoch: epoch, StartOffset: offset}
 }

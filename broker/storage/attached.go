@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -13,7 +14,7 @@ func (m *Manager) NewAttached(tp kafka.TopicPartition, id kafka.TopicID) *Log {
 }
 
 // SetAttached sets the offsets and leader epochs of such a log. Both offsets may move back.
-func (l *Log) SetAttached(remote RemoteRange, epochs []EpochEntry) {
+func (l *Log) SetAttached(remote RemoteRange, history epochs.History) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.flushedOffset.Store(noUnstable) // so that nobody requests a flush
@@ -21,5 +22,5 @@ func (l *Log) SetAttached(remote RemoteRange, epochs []EpochEntry) {
 	l.endOffset.Store(remote.EndOffset)
 	l.highWatermark.Store(remote.EndOffset)
 	l.logStart.Store(remote.StartOffset)
-	l.epochs = leaderEpochs{entries: epochs}
+	l.epochs = leaderEpochs{entries: history}
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -71,7 +72,7 @@ func TestEpochsThatTheFileLacks(t *testing.T) {
 	appendBatch(t, l, batchOf(2, 1000), 1, 1000)
 	appendBatch(t, l, batchOf(2, 1000), 4, 1000)
 	closeManager(t, m)
-	want := []EpochEntry{{Epoch: 1, StartOffset: 0}, {Epoch: 4, StartOffset: 2}}
+	want := epochs.History{{Epoch: 1, StartOffset: 0}, {Epoch: 4, StartOffset: 2}}
 
 	var looks atomic.Int64 // into logs
 	m, l = (&disk{store: store, fs: vfs.NewFaulty(mem, func(op vfs.Op) error {
@@ -88,7 +89,7 @@ func TestEpochsThatTheFileLacks(t *testing.T) {
 	if err := l.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	want = append(want, EpochEntry{Epoch: 6, StartOffset: 4})
+	want = append(want, epochs.Start{Epoch: 6, StartOffset: 4})
 	killed := &disk{fs: mem.KillClone(), store: &memoryStore{values: store.durable}}
 	closeManager(t, m)
 	m, l = killed.restart(t, false)

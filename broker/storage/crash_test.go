@@ -256,7 +256,7 @@ func (p crashPoint) verifyContent(t *testing.T, l *Log) {
 			p.name, len(got), l.LocalLogStartOffset(), l.EndOffset(), len(want))
 	}
 	for offset := l.LocalLogStartOffset(); offset < l.EndOffset(); offset++ {
-		if got, want := l.EpochAt(offset), epochs.at(offset); got != want {
+		if got, want := l.EpochAt(offset), epochs.entries.At(offset); got != want {
 			t.Fatalf("%s: offset %d has leader epoch %d instead of %d", p.name, offset, got, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -31,7 +32,7 @@ type NewLog struct {
 // RestoredLog is what a log goes on from whose records so far are all in the bucket.
 type RestoredLog struct {
 	Remote RemoteRange
-	Epochs []EpochEntry // of what is remote
+	Epochs epochs.History // of what is remote
 	// Producers are those at the end of it, in the format of Kafka's .snapshot files; nil: none are known.
 	Producers []byte
 }

@@ -105,7 +105,7 @@ func TestDumpShowsEachKindOfFile(t *testing.T) {
 	}
 	want := map[string]int{
 		"storage.DumpedFile": 13, "storage.DumpedBatch": 25, "storage.DumpedRecord": 50, "storage.DumpedOffset": 22,
-		"storage.DumpedTime": 22, "storage.SnapshotEntry": 3, "storage.EpochEntry": 1, "storage.DumpedMetadata": 1,
+		"storage.DumpedTime": 22, "storage.SnapshotEntry": 3, "storage.DumpedEpoch": 1, "storage.DumpedMetadata": 1,
 		"storage.AbortedTransaction": 1,
 	}
 	if fmt.Sprint(kinds) != fmt.Sprint(want) {

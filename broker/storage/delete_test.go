@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -53,7 +54,7 @@ func TestANewLogDoesNotInheritTheLeaderEpochsOfAStrayOne(t *testing.T) {
 
 	m, l = d.restart(t, true)
 	defer closeManager(t, m)
-	if want := []EpochEntry{{Epoch: 9, StartOffset: 50}}; !slices.Equal(l.Epochs(), want) {
+	if want := (epochs.History{{Epoch: 9, StartOffset: 50}}); !slices.Equal(l.Epochs(), want) {
 		t.Errorf("the epochs are %v, want %v", l.Epochs(), want)
 	}
 }

@@ -54,7 +54,7 @@ func (m *Manager) displacementOf(l *Log) displacement {
 func (r *recovery) checkDisplaced(start int64) error {
 	saved := r.saved
 	diverges := saved.FlushedOffset > start && saved.FlushedEpoch != kafka.NoLeaderEpoch &&
-		r.log.epochs.at(saved.FlushedOffset-1) != saved.FlushedEpoch
+		r.log.epochs.entries.At(saved.FlushedOffset-1) != saved.FlushedEpoch
 	if r.displaced != inPlace && diverges || r.displaced == movedOrCopied && r.end < saved.HighWatermark {
 		return fmt.Errorf("this is an outdated copy; the log that this broker last had reached offset %d: restore that "+
 			"log, or the log directory that holds it", max(saved.FlushedOffset, saved.HighWatermark))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -126,8 +127,11 @@ func (e SnapshotEntry) String() string {
 		e.CoordinatorEpoch, e.TxnFirstOffset, e.Timestamp, e.LastSequence, e.LastOffset, e.OffsetDelta)
 }
 
+// DumpedEpoch is an entry of the leader epoch file.
+type DumpedEpoch epochs.Start
+
 // String prints the entry in one line.
-func (e EpochEntry) String() string {
+func (e DumpedEpoch) String() string {
 	return fmt.Sprintf("epoch: %d startOffset: %d", e.Epoch, e.StartOffset)
 }
 
@@ -186,7 +190,13 @@ func dumperOf(name string) dumper {
 	case suffix == snapshotSuffix:
 		return dumpParsed(ParseProducerSnapshot)
 	case path.Base(name) == epochFileName:
-		return dumpParsed(parseEpochFile)
+		return dumpParsed(func(data []byte) (dumped []DumpedEpoch, _ error) {
+			history, err := parseEpochFile(data)
+			for _, start := range history {
+				dumped = append(dumped, DumpedEpoch(start))
+			}
+			return dumped, err
+		})
 	case path.Base(name) == metadataFileName:
 		return dumpParsed(func(data []byte) ([]DumpedMetadata, error) {
 			id, err := parsePartitionMetadata(data)

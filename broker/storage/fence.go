@@ -62,7 +62,7 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 
 // checkLeading reports whether records may be appended under an epoch; it needs mu.
 func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
-	if l.leads && epoch == l.epoch && epoch >= l.epochs.latest() && !l.cutting || breakage.NoFence {
+	if l.leads && epoch == l.epoch && epoch >= l.epochs.entries.Latest() && !l.cutting || breakage.NoFence {
 		return nil
 	}
 	return fmt.Errorf("append to %s: this broker is not the leader in epoch %d: %w",

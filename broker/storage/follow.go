@@ -76,7 +76,7 @@ func (l *Log) takesFetched(epoch kafka.LeaderEpoch) (latest kafka.LeaderEpoch, e
 	if err := l.checkFollowing(epoch); err != nil {
 		return 0, err
 	}
-	return l.epochs.latest(), l.usable()
+	return l.epochs.entries.Latest(), l.usable()
 }
 
 // checkFetched returns the whole and sound batches that records begin with, and what is wrong with the next one. They

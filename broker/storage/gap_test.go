@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -51,7 +52,7 @@ func ofProducer(sequence int32) appendOpt {
 	return func(o *record.BuilderOptions) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence }
 }
 
-func expectEpochs(t *testing.T, got []EpochEntry, want ...EpochEntry) {
+func expectEpochs(t *testing.T, got epochs.History, want ...epochs.Start) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("the epochs are %v, want %v", got, want)
@@ -70,7 +71,7 @@ func TestTheBatchAtACeilingAndTheStartOfItsEpochSurviveAPowerLoss(t *testing.T) 
 		crashed.store.values = maps.Clone(d.store.durable)
 		m, recovered := crashed.open(t, Config{})
 		for _, l := range []*Log{l, recovered} {
-			expectEpochs(t, l.Epochs(), EpochEntry{2, 0}, EpochEntry{6, 3})
+			expectEpochs(t, l.Epochs(), epochFrom(2, 0), epochFrom(6, 3))
 			for _, offset := range []int64{3, 4, ceiling - 1, ceiling} {
 				if !bytes.Equal(readAll(t, l, offset), joined(first, second)) {
 					t.Errorf("a read from offset %d does not return the new batches", offset)
@@ -97,7 +98,7 @@ func TestAFollowerKeepsTheProducersOfBeforeAGap(t *testing.T) {
 	withGaps(t, func(t *testing.T, d *disk, l *Log, ceiling int64) {
 		_, err := l.AppendFetched(5, sent(batchOf(1, 1000, ofProducer(0)), 3, 2))
 		batch := sent(batchOf(2, 2000), ceiling, 5)
-		mustSucceed(t, err, l.AppendWithEpochs(5, batch, []EpochEntry{{5, 4}}, func() error {
+		mustSucceed(t, err, l.AppendWithEpochs(5, batch, epochs.History{epochFrom(5, 4)}, func() error {
 			_, err := l.AppendFetched(5, batch)
 			return err
 		}), l.Flush())
@@ -116,7 +117,7 @@ func TestATruncationIntoAGapEndsTheLogBeforeIt(t *testing.T) {
 		if mustSucceed(t, truncate(l, ceiling-1)); l.EndOffset() != 3 {
 			t.Fatalf("the log ends at offset %d", l.EndOffset())
 		}
-		expectEpochs(t, l.Epochs(), EpochEntry{2, 0})
+		expectEpochs(t, l.Epochs(), epochFrom(2, 0))
 		if info := appendAbove(t, l, batchOf(1, 2000), ceiling); info.BaseOffset != ceiling {
 			t.Errorf("the next batch is at offset %d", info.BaseOffset)
 		}
@@ -134,7 +135,7 @@ func TestARejectedBatchOpensNoGap(t *testing.T) {
 		l.Follow(7)
 		_, err = l.AppendFetched(7, sent(batchOf(9, 1000), 3, 2))
 		mustSucceed(t, err, l.Flush())
-		expectEpochs(t, epochsAfterKill(t, d), EpochEntry{2, 0})
+		expectEpochs(t, epochsAfterKill(t, d), epochFrom(2, 0))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -77,7 +78,7 @@ var (
 			TxnFirstOffset: -1,
 		},
 	}
-	goldenEpochs = []EpochEntry{{Epoch: 0, StartOffset: 0}, {Epoch: 5, StartOffset: 1 << 33}}
+	goldenEpochs = epochs.History{{Epoch: 0, StartOffset: 0}, {Epoch: 5, StartOffset: 1 << 33}}
 	goldenMeta   = MetaProperties{
 		Owner: Owner{ClusterID: kafka.UUID{1}, NodeID: 1}, DirectoryID: kafka.UUID{2},
 	}

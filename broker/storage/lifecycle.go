@@ -10,7 +10,7 @@ func (l *Log) stateToSave() savedState {
 	flushed := l.flushedOffset.Load()
 	return savedState{
 		FlushedOffset:  flushed,
-		FlushedEpoch:   l.epochs.at(flushed - 1),
+		FlushedEpoch:   l.epochs.entries.At(flushed - 1),
 		HighWatermark:  l.highWatermark.Load(),
 		LogStartOffset: l.logStart.Load(),
 		LocalStart:     l.localStart.Load(),

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -69,7 +70,7 @@ type Log struct {
 	segments          []*segment        // ascending, empty only if attached; the last is active
 	newest            newestBatch
 	epochs            leaderEpochs
-	announcedEpochs   []EpochEntry // set while the epoch file is ahead of epochs: see adoptepochs.go
+	announcedEpochs   epochs.History // set while the epoch file is ahead of epochs: see adoptepochs.go
 	gap               gap
 	producers         *producerState
 	closing           bool // the next flush writes the active segment's indexes, too
@@ -223,28 +224,34 @@ func (l *Log) publishStableBound(highWatermark int64) {
 func (l *Log) LatestEpoch() kafka.LeaderEpoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.latest()
+	return l.epochs.entries.Latest()
 }
 
 // EpochAt is the leader epoch that the record at an offset was written under.
 func (l *Log) EpochAt(offset int64) kafka.LeaderEpoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.at(offset)
+	return l.epochs.entries.At(offset)
 }
 
 // Epochs is the lineage from the log start offset on, remote part included. It must not be changed.
-func (l *Log) Epochs() []EpochEntry {
+func (l *Log) Epochs() epochs.History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.epochs.entries
 }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch (KIP-101, KIP-279).
-func (l *Log) EndOffsetForEpoch(epoch kafka.LeaderEpoch) EpochEndOffset {
+// EpochsAndEnd returns Epochs and EndOffset as of the same moment.
+func (l *Log) EpochsAndEnd() (epochs.History, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.endOffsetFor(epoch, l.endOffset.Load())
+	return l.epochs.entries, l.endOffset.Load()
+}
+
+// EndOffsetForEpoch returns where an epoch ends, as OffsetForLeaderEpoch does.
+func (l *Log) EndOffsetForEpoch(epoch kafka.LeaderEpoch) epochs.End {
+	history, end := l.EpochsAndEnd()
+	return history.EndOf(epoch, end)
 }
 
 // active is the segment that is written to; it needs mu.

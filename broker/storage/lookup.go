@@ -173,7 +173,7 @@ func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest Tim
 		if s.state.MaxTimestamp > largest.Timestamp {
 			largest = TimestampOffset{
 				Offset: s.state.MaxTimestampOffset, Timestamp: s.state.MaxTimestamp,
-				Epoch: l.epochs.at(s.state.MaxTimestampOffset),
+				Epoch: l.epochs.entries.At(s.state.MaxTimestampOffset),
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) 
 		segment: s,
 		producers: producerCheckpoint{
 			Offset:   endOffset,
-			Epoch:    epochs.at(endOffset - 1),
+			Epoch:    epochs.entries.At(endOffset - 1),
 			Snapshot: AppendProducerSnapshot(nil, state.snapshot()),
 		},
 	}

@@ -56,7 +56,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	if err := vfs.WriteFileAtomic(l.env.fs, l.folder().file(epochFileName), epochFile); err != nil {
 		return err
 	}
-	saved := producerCheckpoint{Offset: start, Epoch: epochs.at(start - 1), Snapshot: producers}
+	saved := producerCheckpoint{Offset: start, Epoch: epochs.entries.At(start - 1), Snapshot: producers}
 	if err := l.env.store.Set(l.keys.at(producerKind, start), saved.append(nil)); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	epochs.cutStart(l.logStart.Load()) // it may have moved
-	epochs.assigned = epochs.assign(l.epochs.latest(), start)
+	epochs.assigned = epochs.assign(l.epochs.entries.Latest(), start)
 	l.epochs = epochs
 	l.producers.restore(entries, start, l.NowMs())
 	l.publishStableBound(l.highWatermark.Load())

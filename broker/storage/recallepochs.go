@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -82,7 +83,7 @@ func (l *Log) RecallEpochs(ctx context.Context, recall Recall) error {
 }
 
 // correctByBatches makes epochs agree with the local batches below an offset, which the bucket may not have yet.
-func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
+func (l *Log) correctByBatches(known *leaderEpochs, below int64) error {
 	start := l.logStart.Load()
 	for _, r := range l.reaches() {
 		if r.segment.baseOffset >= below {
@@ -92,7 +93,7 @@ func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
 			if header.BaseOffset() >= below {
 				scan.end = scan.position
 			} else if header.NextOffset() > start && header.LeaderEpoch() != kafka.NoLeaderEpoch {
-				epochs.correct(EpochEntry{Epoch: header.LeaderEpoch(), StartOffset: max(header.BaseOffset(), start)})
+				known.correct(epochs.Start{Epoch: header.LeaderEpoch(), StartOffset: max(header.BaseOffset(), start)})
 			}
 		})
 		if err != nil {
@@ -104,9 +105,9 @@ func (l *Log) correctByBatches(epochs *leaderEpochs, below int64) error {
 
 // prepend adds the earlier entries that start below begin, the first offset with a known epoch, and reports whether
 // there were any.
-func (e *leaderEpochs) prepend(earlier []EpochEntry, begin int64) bool {
+func (e *leaderEpochs) prepend(earlier epochs.History, begin int64) bool {
 	own := e.entries
-	earlier = slices.DeleteFunc(slices.Clone(earlier), func(entry EpochEntry) bool {
+	earlier = slices.DeleteFunc(slices.Clone(earlier), func(entry epochs.Start) bool {
 		return entry.StartOffset >= begin || len(own) > 0 && entry.Epoch > own[0].Epoch
 	})
 	if len(earlier) == 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -77,9 +78,9 @@ func TestALogStartThatMovesBackGetsItsLeaderEpochsAgain(t *testing.T) {
 				b.open(t)
 			}
 			b.manager.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
-				return &RestoredLog{Epochs: []EpochEntry{{1, 0}, {2, 10}}}, nil
+				return &RestoredLog{Epochs: epochs.History{epochFrom(1, 0), epochFrom(2, 10)}}, nil
 			})
-			want := []EpochEntry{{1, 5}, {2, 10}, {3, 20}, {4, 30}}
+			want := epochs.History{epochFrom(1, 5), epochFrom(2, 10), epochFrom(3, 20), epochFrom(4, 30)}
 			if got := b.log.Epochs(); !slices.Equal(got, want) || b.log.AwaitsEpochs() {
 				t.Errorf("the epochs are %v, want %v; waits: %t", got, want, b.log.AwaitsEpochs())
 			}
@@ -104,11 +105,11 @@ func TestALogStartThatMovesBackKeepsTheProducerState(t *testing.T) {
 }
 
 func TestEarlierEpochsAreJoinedToTheKnownOnes(t *testing.T) {
-	for name, c := range map[string]struct{ own, earlier, want []EpochEntry }{
-		"an epoch spans both":   {[]EpochEntry{{2, 30}, {3, 40}}, []EpochEntry{{1, 0}, {2, 10}, {3, 40}}, []EpochEntry{{1, 0}, {2, 10}, {3, 40}}},
-		"the log is empty":      {nil, []EpochEntry{{1, 0}, {2, 30}}, []EpochEntry{{1, 0}}},
-		"the log has diverged":  {[]EpochEntry{{2, 30}}, []EpochEntry{{1, 0}, {4, 20}}, []EpochEntry{{1, 0}, {2, 30}}},
-		"the bucket lacks them": {[]EpochEntry{{2, 30}}, []EpochEntry{{2, 30}}, []EpochEntry{{2, 30}}},
+	for name, c := range map[string]struct{ own, earlier, want epochs.History }{
+		"an epoch spans both":   {epochs.History{epochFrom(2, 30), epochFrom(3, 40)}, epochs.History{epochFrom(1, 0), epochFrom(2, 10), epochFrom(3, 40)}, epochs.History{epochFrom(1, 0), epochFrom(2, 10), epochFrom(3, 40)}},
+		"the log is empty":      {nil, epochs.History{epochFrom(1, 0), epochFrom(2, 30)}, epochs.History{epochFrom(1, 0)}},
+		"the log has diverged":  {epochs.History{epochFrom(2, 30)}, epochs.History{epochFrom(1, 0), epochFrom(4, 20)}, epochs.History{epochFrom(1, 0), epochFrom(2, 30)}},
+		"the bucket lacks them": {epochs.History{epochFrom(2, 30)}, epochs.History{epochFrom(2, 30)}, epochs.History{epochFrom(2, 30)}},
 	} {
 		epochs := leaderEpochs{entries: c.own}
 		if epochs.prepend(c.earlier, 30); !slices.Equal(epochs.entries, c.want) {

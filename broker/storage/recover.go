@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -31,7 +32,7 @@ type recovery struct {
 	states    map[int64]segmentState
 	producers []savedProducers
 	// savedEpochs were left by the last clean stop.
-	savedEpochs []EpochEntry
+	savedEpochs epochs.History
 	now         int64
 
 	opened  []*segment
@@ -40,7 +41,7 @@ type recovery struct {
 	// unindexedFrom is the base of the first segment whose aborted transactions are still to be found.
 	unindexedFrom int64
 	lastEpoch     kafka.LeaderEpoch
-	epochs        []EpochEntry // found in what was read
+	epochs        epochs.History // found in what was read
 	cut           *RecoveryCut
 }
 
@@ -406,7 +407,7 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
 		return err
 	}
 	if epoch > r.lastEpoch {
-		r.epochs = append(r.epochs, EpochEntry{Epoch: epoch, StartOffset: note.baseOffset})
+		r.epochs = append(r.epochs, epochs.Start{Epoch: epoch, StartOffset: note.baseOffset})
 		r.lastEpoch = epoch
 	}
 	s.note(note)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -187,7 +188,7 @@ func (r *recovery) findEarlierEpochs(start int64) {
 
 // readEpochs reads what a clean stop has left with the state database, else the epoch file. A file that is missing or
 // damaged is made anew from the local segments.
-func (r *recovery) readEpochs() ([]EpochEntry, error) {
+func (r *recovery) readEpochs() (epochs.History, error) {
 	l := r.log
 	if r.clean && r.savedEpochs != nil && r.scanned == len(r.opened) {
 		l.epochsStale = r.last().baseOffset
@@ -201,7 +202,7 @@ func (r *recovery) readEpochs() ([]EpochEntry, error) {
 	return entries, nil
 }
 
-func readEpochFile(fsys vfs.FS, folder *folder) ([]EpochEntry, error) {
+func readEpochFile(fsys vfs.FS, folder *folder) (epochs.History, error) {
 	data, err := vfs.ReadFile(fsys, folder.file(epochFileName))
 	if err != nil {
 		return nil, err
@@ -211,7 +212,7 @@ func readEpochFile(fsys vfs.FS, folder *folder) ([]EpochEntry, error) {
 
 // rebuildEpochs finds the epochs in those segments that were not read. Epochs only grow, so a segment whose successor
 // begins with the same epoch needs no walk.
-func (r *recovery) rebuildEpochs(reason error) ([]EpochEntry, error) {
+func (r *recovery) rebuildEpochs(reason error) (epochs.History, error) {
 	var epochs leaderEpochs
 	trusted := r.opened[:r.scanned]
 	for i, s := range trusted {

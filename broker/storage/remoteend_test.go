@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -22,7 +23,7 @@ func TestALogThatBeginsAgainAtTheRemoteEndIsToldOfWhatCameBefore(t *testing.T) {
 	})
 	recall := func(_ context.Context, _ kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error) {
 		return &RestoredLog{
-			Epochs: []EpochEntry{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}},
+			Epochs: epochs.History{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}},
 			Producers: AppendProducerSnapshot(nil, []SnapshotEntry{{
 				ProducerID: 9, LastSequence: 12, LastOffset: endOffset - 1, Timestamp: 1000, TxnFirstOffset: -1,
 			}}),
@@ -57,7 +58,7 @@ func TestALogThatBeginsAgainAtTheRemoteEndIsToldOfWhatCameBefore(t *testing.T) {
 		if _, err := l.AppendFetched(5, sent(batchOf(1, 1000), end, 4)); err != nil {
 			t.Error(err)
 		}
-		want := []EpochEntry{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}, {Epoch: 4, StartOffset: end}}
+		want := epochs.History{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}, {Epoch: 4, StartOffset: end}}
 		if diff := cmp.Diff(want, l.Epochs()); diff != "" {
 			t.Errorf("epochs (-want +got):\n%s", diff)
 		}
@@ -170,7 +171,7 @@ func TestARestartDoesNotEndTheWaitForTheBucket(t *testing.T) {
 		t.Error("the log accepts records without the producers and leader epochs of the bucket")
 	}
 	m.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
-		return &RestoredLog{Epochs: []EpochEntry{{Epoch: 2, StartOffset: 40}}}, nil
+		return &RestoredLog{Epochs: epochs.History{{Epoch: 2, StartOffset: 40}}}, nil
 	})
 	if l.AwaitsRecall() || l.EndOffset() != 120 || l.EpochAt(50) != 2 {
 		t.Errorf("waits: %t; ends at %d, with offset 50 in epoch %d", l.AwaitsRecall(), l.EndOffset(), l.EpochAt(50))
@@ -196,7 +197,7 @@ func TestTheProducerStateFromTheBucketSurvivesAPowerLoss(t *testing.T) {
 	}
 	m.recallAll(t.Context(), func(context.Context, kafka.TopicIDPartition, int64) (*RestoredLog, error) {
 		return &RestoredLog{
-			Epochs: []EpochEntry{{Epoch: 3, StartOffset: 40}},
+			Epochs: epochs.History{{Epoch: 3, StartOffset: 40}},
 			Producers: AppendProducerSnapshot(nil, []SnapshotEntry{{
 				ProducerID: 9, LastSequence: 12, LastOffset: 99, Timestamp: 1000, TxnFirstOffset: -1,
 			}}),

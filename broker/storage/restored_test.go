@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -25,7 +26,7 @@ func TestARestoredLogKnowsWhatCameBeforeIt(t *testing.T) {
 	}})
 	restored := &RestoredLog{
 		Remote: remote, Producers: producers,
-		Epochs: []EpochEntry{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}, {Epoch: 4, StartOffset: 100}},
+		Epochs: epochs.History{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}, {Epoch: 4, StartOffset: 100}},
 	}
 	check := func(when string, l *Log) {
 		t.Helper()
@@ -33,7 +34,7 @@ func TestARestoredLogKnowsWhatCameBeforeIt(t *testing.T) {
 			t.Errorf("%s: log start %d, local start %d, end %d, high watermark %d", when, l.LogStartOffset(),
 				l.LocalLogStartOffset(), l.EndOffset(), l.HighWatermark())
 		}
-		want := []EpochEntry{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}}
+		want := epochs.History{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}}
 		if diff := cmp.Diff(want, l.Epochs()); diff != "" {
 			t.Errorf("%s: epochs (-want +got):\n%s", when, diff)
 		}
@@ -117,7 +118,7 @@ func TestALogThatIsLostIsToldOfWhatCameBeforeIt(t *testing.T) {
 		}
 		asked++
 		return &RestoredLog{
-			Epochs: []EpochEntry{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}},
+			Epochs: epochs.History{{Epoch: 1, StartOffset: 0}, {Epoch: 3, StartOffset: 60}},
 			Producers: AppendProducerSnapshot(nil, []SnapshotEntry{{
 				ProducerID: 9, ProducerEpoch: 2, LastSequence: 12, LastOffset: 99, OffsetDelta: 2, Timestamp: 1000,
 				TxnFirstOffset: -1,
@@ -161,7 +162,7 @@ func TestALogThatIsLostIsToldOfWhatCameBeforeIt(t *testing.T) {
 	}
 	l.Lead(7)
 	appendBatch(t, l, produced(9, 2, 13, 1), 7, 1000)
-	want := []EpochEntry{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}, {Epoch: 7, StartOffset: 100}}
+	want := epochs.History{{Epoch: 1, StartOffset: 40}, {Epoch: 3, StartOffset: 60}, {Epoch: 7, StartOffset: 100}}
 	if diff := cmp.Diff(want, l.Epochs()); diff != "" {
 		t.Errorf("epochs (-want +got):\n%s", diff)
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -13,7 +14,7 @@ type savedLog struct {
 	state      savedState
 	segments   map[int64]segmentState // by base offset
 	producers  []savedProducers       // by offset
-	epochs     []EpochEntry           // nil if the last clean stop left none
+	epochs     epochs.History         // nil if the last clean stop left none
 	cleaned    [copies]Cleaned
 	oldCleaned int64
 	rewrites   map[int64]rewriteNote // by base offset

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -166,7 +167,7 @@ func parseRewriteNote(data []byte) (rewriteNote, error) {
 }
 
 // parseSavedEpochs reads the leader epochs: the version and what an epoch file holds.
-func parseSavedEpochs(data []byte) ([]EpochEntry, error) {
+func parseSavedEpochs(data []byte) (epochs.History, error) {
 	if len(data) == 0 || data[0] != storeVersion {
 		return nil, fmt.Errorf("unsupported leader epoch record (%d bytes, version % x)", len(data), data[:min(1, len(data))])
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
 )
@@ -113,8 +114,8 @@ func (j *memoryJournal) Bounds() coordinator.Bounds {
 	return coordinator.Bounds{HighWatermark: j.highWatermark, End: j.end}
 }
 
-func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
-	return epoch, j.Bounds().End
+func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) epochs.End {
+	return epochs.End{Epoch: epoch, EndOffset: j.Bounds().End}
 }
 
 // hold keeps what is appended from now on from being committed.

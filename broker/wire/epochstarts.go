@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -15,13 +16,7 @@ const (
 	epochStartSize = 4 + 8
 )
 
-// EpochStart is a leader epoch and the offset of its first record, which compaction may have removed.
-type EpochStart struct {
-	Epoch       kafka.LeaderEpoch
-	StartOffset int64
-}
-
-func (e *fetchEncoder) epochStarts(starts []EpochStart) {
+func (e *fetchEncoder) epochStarts(starts epochs.History) {
 	e.tag(epochStartsTag, len(starts)*epochStartSize)
 	for _, start := range starts {
 		e.int32(int32(start.Epoch))
@@ -30,13 +25,13 @@ func (e *fetchEncoder) epochStarts(starts []EpochStart) {
 }
 
 // EpochStarts reads the field from the response for a partition.
-func EpochStarts(tags *kmsg.Tags) (starts []EpochStart) {
+func EpochStarts(tags *kmsg.Tags) (starts epochs.History) {
 	if tags.Len() == 0 {
 		return nil
 	}
 	tags.Each(func(tag uint32, value []byte) {
 		for ; tag == epochStartsTag && len(value) >= epochStartSize; value = value[epochStartSize:] {
-			starts = append(starts, EpochStart{
+			starts = append(starts, epochs.Start{
 				Epoch: kafka.LeaderEpoch(binary.BigEndian.Uint32(value)), StartOffset: int64(binary.BigEndian.Uint64(value[4:])),
 			})
 		}

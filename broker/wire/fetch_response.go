@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -38,11 +39,11 @@ type FetchPartitionResponse struct {
 	// its references.
 	Records Chunk
 	// DivergingEpoch is set when the asker's log has left ours (v12 and later, KIP-595): where it must truncate to.
-	DivergingEpoch *EpochEndOffset
+	DivergingEpoch *epochs.End
 	// Cleaned is how far all replicas are cleaned but that of the follower that has asked (v12 and later); 0 says nothing.
 	Cleaned int64
 	// EpochStarts tell a follower of a compacted partition where leader epochs start (v12 and later).
-	EpochStarts []EpochStart
+	EpochStarts epochs.History
 	// CurrentLeader is set with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH when the leader is known (v12 and later).
 	CurrentLeader *Leader
 }
@@ -51,12 +52,6 @@ type FetchPartitionResponse struct {
 type AbortedTransaction struct {
 	ProducerID  int64
 	FirstOffset int64
-}
-
-// EpochEndOffset is a leader epoch and the exclusive offset at which it ended.
-type EpochEndOffset struct {
-	Epoch     kafka.LeaderEpoch
-	EndOffset int64
 }
 
 // Versions of Fetch in which its response gained fields.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -83,7 +84,7 @@ func drawFetchPartition(t *rapid.T, file vfs.File, holder *countingHolder) Fetch
 		}
 	}
 	if rapid.Bool().Draw(t, "diverging") {
-		p.DivergingEpoch = &EpochEndOffset{
+		p.DivergingEpoch = &epochs.End{
 			Epoch:     kafka.LeaderEpoch(rapid.Int32Min(0).Draw(t, "epoch")),
 			EndOffset: rapid.Int64Min(0).Draw(t, "end"),
 		}

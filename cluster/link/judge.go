@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -28,7 +29,7 @@ type sourceView struct {
 func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
 	end, asked := v.epochEnds[tp]
 	return asked && end.Err == nil && end.Value.Offset >= 0 &&
-		(end.Value.Offset < r.End || end.Value.LeaderEpoch < r.LastEpoch)
+		!epochs.End{Epoch: end.Value.LeaderEpoch, EndOffset: end.Value.Offset}.Covers(r.LastEpoch, r.End)
 }
 
 // lastEpochs returns the leader epoch of each log's last batch, where the source has reported an end with an epoch.
@@ -232,10 +233,6 @@ func reconcile(open []Transaction, decisions []source.Decision) (explanations []
 	return explanations
 }
 
-// epochMargin separates our leader epochs from those of later elections at the source, so that a link in the other
-// direction can tell where the logs diverge.
-const epochMargin = 1000
-
 // cuts returns where the copy of each partition ends. view may be empty.
 func (l logs) cuts(topic image.TopicInfo, view sourceView) []image.LinkCut {
 	cuts := make([]image.LinkCut, topic.PartitionCount)
@@ -245,11 +242,11 @@ func (l logs) cuts(topic image.TopicInfo, view sourceView) []image.LinkCut {
 	}
 	for i, tp := range partitionsOf(topic) {
 		r := l[tp]
-		cuts[i] = image.LinkCut{Offset: r.End, Epoch: r.LeaderEpoch + epochMargin, SourceEnd: max(r.End, r.SourceEnd)}
+		cuts[i] = image.LinkCut{Offset: r.End, Epoch: r.LeaderEpoch + epochs.Margin, SourceEnd: max(r.End, r.SourceEnd)}
 		if from == nil || i >= len(from.Partitions) || topic.Link.Reason != "" || replaced(topic, from) {
 			continue
 		}
-		cuts[i].Epoch = max(cuts[i].Epoch, from.Partitions[i].LeaderEpoch+epochMargin)
+		cuts[i].Epoch = max(cuts[i].Epoch, from.Partitions[i].LeaderEpoch+epochs.Margin)
 		if end, asked := view.ends[tp]; asked && end.Err == nil {
 			cuts[i].SourceEnd = end.Value.Offset
 		}

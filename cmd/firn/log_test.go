@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -55,7 +56,7 @@ func segmentObject(t *testing.T) (bucket, object string) {
 		ClusterID: kafka.UUID{1}, Partition: kafka.TopicIDPartition{ID: kafka.TopicID{2}}, Topic: "flights",
 		BaseOffset: 4, EndOffset: 8, LeaderEpoch: 3, UploadID: kafka.UUID{9}, LogStartOffset: 4, IndexBaseOffset: 4,
 		Contents: segment.Contents{DataBytes: int64(len(data))}, FirstAppendedAt: -1, LastAppendedAt: -1,
-		LeaderEpochs: []segment.EpochStart{{Epoch: 3, StartOffset: 4}}})
+		LeaderEpochs: epochs.History{{Epoch: 3, StartOffset: 4}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -26,7 +26,7 @@ type lossHistory struct {
 	// These fields are lower bounds, from samples.
 	committed int64                    // the high watermark of the current log
 	intact    map[kafka.BrokerID]int64 // the offset below which each replica has that log on its disk
-	elections []storage.EpochEntry     // the first offset at which each leader's log may differ from the one before
+	elections []epochs.Start           // the first offset at which each leader's log may differ from the one before
 
 	ends       []timedOffset // when the log was last seen not to have passed each offset
 	linked     bool          // so its log has the leader epochs of the source, and follows its truncations

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -128,18 +128,17 @@ func TestARestoreExcusesNoOutcomeOfATransaction(t *testing.T) {
 }
 
 func TestALossIsWhatTheElectedLeaderLacks(t *testing.T) {
-	type epochs = []storage.EpochEntry
 	for name, c := range map[string]struct {
-		leader epochs
+		leader epochs.History
 		from   int64
 	}{
-		"it has followed the last leader":      {epochs{{Epoch: 2, StartOffset: 40}, {Epoch: 4, StartOffset: 70}}, 70},
-		"it has a longer tail of an older one": {epochs{{Epoch: 0}, {Epoch: 4, StartOffset: 70}}, 40},
-		"it has less than it was seen to have": {epochs{{Epoch: 0}, {Epoch: 4, StartOffset: 5}}, 20},
-		"its earlier epochs are deleted":       {epochs{{Epoch: 4, StartOffset: 70}}, 20},
+		"it has followed the last leader":      {epochs.History{{Epoch: 2, StartOffset: 40}, {Epoch: 4, StartOffset: 70}}, 70},
+		"it has a longer tail of an older one": {epochs.History{{Epoch: 0}, {Epoch: 4, StartOffset: 70}}, 40},
+		"it has less than it was seen to have": {epochs.History{{Epoch: 0}, {Epoch: 4, StartOffset: 5}}, 20},
+		"its earlier epochs are deleted":       {epochs.History{{Epoch: 4, StartOffset: 70}}, 20},
 	} {
 		h := &history{spec: &image.Partition{Epoch: 4}}
-		h.elections, h.committed = epochs{{Epoch: 0}, {Epoch: 2, StartOffset: 40}}, 90
+		h.elections, h.committed = epochs.History{{Epoch: 0}, {Epoch: 2, StartOffset: 40}}, 90
 		for _, end := range []int64{20, 40, 70, 90} {
 			h.ends = append(h.ends, timedOffset{end, time.Unix(end, 0)})
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	product "github.com/firnlog/firn/node"
 )
@@ -181,7 +181,7 @@ func (h *history) followElection() {
 			h.divergeAt(l.from)
 		}
 	}
-	h.elections = append(h.elections, storage.EpochEntry{Epoch: h.spec.Epoch, StartOffset: h.committed})
+	h.elections = append(h.elections, epochs.Start{Epoch: h.spec.Epoch, StartOffset: h.committed})
 }
 
 // awaitsMeasurement reports whether the leader's log shows what a loss has taken. A damaged replica that may still be
@@ -194,16 +194,16 @@ func (h *history) awaitsMeasurement() bool {
 
 // measure narrows the losses before an election, given the leader epochs in the log of its leader. That log is a prefix
 // of the log of its previous epoch. So it lacks the records from its own start on, and those of the epochs in between.
-func (h *history) measure(elected kafka.LeaderEpoch, epochs []storage.EpochEntry) {
-	at := slices.IndexFunc(epochs, func(e storage.EpochEntry) bool { return e.Epoch == elected })
+func (h *history) measure(elected kafka.LeaderEpoch, starts epochs.History) {
+	at := slices.IndexFunc(starts, func(e epochs.Start) bool { return e.Epoch == elected })
 	if at < 0 {
 		return
 	}
 	var lacks int64 // without a previous epoch, the start may have moved with the log start offset
 	if at > 0 {
-		lacks = epochs[at].StartOffset
+		lacks = starts[at].StartOffset
 		for _, e := range h.elections {
-			if e.Epoch > epochs[at-1].Epoch && e.Epoch < elected {
+			if e.Epoch > starts[at-1].Epoch && e.Epoch < elected {
 				lacks = min(lacks, e.StartOffset)
 			}
 		}

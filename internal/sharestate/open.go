@@ -2,22 +2,15 @@ package sharestate
 
 import (
 	"slices"
-	"sort"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // maxLineage is how many epochs a state remembers. More than one matters only after several unclean elections.
 const maxLineage = 4
 
-// FollowsRestore reports whether a log was restored or recovered between two of its leader epochs. Either adds 1000 to
-// the highest epoch that it finds, which may be below the last one that a reader has seen.
-func FollowsRestore(before, after kafka.LeaderEpoch) bool {
-	const leastJump = 500
-	return after >= before+leastJump
-}
-
-// EpochStart is the first offset of a leader epoch.
+// EpochStart is an epochs.Start with the field names that Gob sends between nodes in a State.
 type EpochStart struct {
 	Epoch  kafka.LeaderEpoch
 	Offset int64
@@ -76,18 +69,12 @@ func (s State) divergence(log Log) int64 {
 	if s.LeaderEpoch <= kafka.NoLeaderEpoch {
 		return log.End
 	}
-	end, _ := log.endOf(s.LeaderEpoch)
+	history := historyOf(log.Epochs)
+	end := history.Clamp(s.LeaderEpoch, log.End)
 	if log.Attached {
 		return min(end, s.restoredAt(log))
 	}
-	for _, own := range slices.Backward(s.Lineage) {
-		epochEnd, missing := log.endOf(own.Epoch)
-		if end = min(end, epochEnd); !missing {
-			break
-		}
-		end = min(end, own.Offset)
-	}
-	return end
+	return historyOf(s.Lineage).CommonEnd(history, end)
 }
 
 // restoredAt returns where the source of an attached log was restored since the state was opened, or else its end. The
@@ -105,7 +92,7 @@ func (s State) restoredAt(log Log) int64 {
 		if before.Epoch == kafka.NoLeaderEpoch && next.Offset < before.Offset { // it is older than the state
 			continue
 		}
-		if FollowsRestore(before.Epoch, next.Epoch) {
+		if epochs.FollowsRestore(before.Epoch, next.Epoch) {
 			return next.Offset
 		}
 		before.Epoch = max(before.Epoch, next.Epoch)
@@ -119,11 +106,10 @@ func (l Log) has(start EpochStart) bool {
 		len(l.Epochs) > 0 && l.Epochs[0].Epoch == start.Epoch && l.Epochs[0].Offset > start.Offset
 }
 
-// endOf returns where the epochs up to the given one end, and whether the log is known to have skipped that one.
-func (l Log) endOf(epoch kafka.LeaderEpoch) (end int64, missing bool) {
-	next := sort.Search(len(l.Epochs), func(i int) bool { return l.Epochs[i].Epoch > epoch })
-	if end = l.End; next < len(l.Epochs) {
-		end = min(end, l.Epochs[next].Offset)
+func historyOf(starts []EpochStart) epochs.History {
+	history := make(epochs.History, len(starts))
+	for i, start := range starts {
+		history[i] = epochs.Start{Epoch: start.Epoch, StartOffset: start.Offset}
 	}
-	return end, next > 0 && l.Epochs[next-1].Epoch != epoch
+	return history
 }

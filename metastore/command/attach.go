@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/binary"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -87,13 +88,7 @@ type AttachedManifest struct {
 	LeaderEpoch kafka.LeaderEpoch // the partition's is raised to it
 	Start, End  int64
 	Items       []Item
-	Epochs      []EpochStart
-}
-
-// EpochStart is image.EpochStart.
-type EpochStart = struct {
-	Epoch       kafka.LeaderEpoch
-	StartOffset int64
+	Epochs      epochs.History
 }
 
 // Type is TypeFollowSource.
@@ -137,15 +132,17 @@ func (c *Cursor) AttachedTopics() []AttachedTopic {
 }
 
 // AppendEpochStarts appends a list of leader epochs with their start offsets.
-func AppendEpochStarts(dst []byte, epochs []EpochStart) []byte {
-	return AppendList(dst, epochs, func(dst []byte, e EpochStart) []byte {
+func AppendEpochStarts(dst []byte, history epochs.History) []byte {
+	return AppendList(dst, history, func(dst []byte, e epochs.Start) []byte {
 		return binary.AppendVarint(binary.AppendVarint(dst, int64(e.Epoch)), e.StartOffset)
 	})
 }
 
 // EpochStarts reads what AppendEpochStarts has written.
-func (c *Cursor) EpochStarts() []EpochStart {
-	return readList(c, 2, func(c *Cursor) EpochStart { return EpochStart{Epoch: c.LeaderEpoch(), StartOffset: c.Int64()} })
+func (c *Cursor) EpochStarts() epochs.History {
+	return readList(c, 2, func(c *Cursor) epochs.Start {
+		return epochs.Start{Epoch: c.LeaderEpoch(), StartOffset: c.Int64()}
+	})
 }
 
 func readAttachBody(kind Type, c *Cursor) Command {

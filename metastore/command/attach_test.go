@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -22,7 +23,7 @@ func attachSamples() []Command {
 				Partitions: 4, LeaderEpoch: 10, Brokers: []kafka.BrokerID{2, 1},
 			}},
 			Manifests: []AttachedManifest{{
-				Partition: tp, LeaderEpoch: 11, Start: 12, End: 13, Epochs: []EpochStart{{Epoch: 11, StartOffset: 5}},
+				Partition: tp, LeaderEpoch: 11, Start: 12, End: 13, Epochs: epochs.History{{Epoch: 11, StartOffset: 5}},
 				Items: []Item{SegmentEntry{EndOffset: 13, UploadID: kafka.UUID{14}}},
 			}},
 		},

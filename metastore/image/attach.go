@@ -27,12 +27,6 @@ type Attachment struct {
 	Revision uint64
 }
 
-// EpochStart says that the records from an offset on were written in a leader epoch.
-type EpochStart = struct {
-	Epoch       kafka.LeaderEpoch
-	StartOffset int64
-}
-
 // SchemasTopic returns the name under which the source's _schemas is attached.
 func (a *Attachment) SchemasTopic() string { return settings.RegistryTopic + "." + a.Cluster.Hex() }
 

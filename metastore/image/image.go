@@ -8,6 +8,7 @@ import (
 	radix "github.com/hashicorp/go-immutable-radix"
 
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -152,7 +153,7 @@ type Partition struct {
 	// second move does not want any more may be both.
 	Adding, Removing []kafka.BrokerID
 	// SourceEpochs are the leader epochs of an attached partition's records, as far as they are known.
-	SourceEpochs []EpochStart
+	SourceEpochs epochs.History
 	// Deleted is the last DeleteRecords that some replica may have missed. It matters only while Tier is nil.
 	Deleted Deletion
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/state"
 )
@@ -63,11 +64,10 @@ func (j journal) Bounds() coordinator.Bounds {
 }
 
 // EpochEnd implements coordinator.Journal.
-func (j journal) EpochEnd(epoch kafka.LeaderEpoch) (kafka.LeaderEpoch, int64) {
+func (j journal) EpochEnd(epoch kafka.LeaderEpoch) epochs.End {
 	log, err := j.Log()
 	if err != nil {
-		return kafka.NoLeaderEpoch, -1
+		return epochs.Unknown()
 	}
-	end := log.EndOffsetForEpoch(epoch)
-	return end.Epoch, end.EndOffset
+	return log.EndOffsetForEpoch(epoch)
 }

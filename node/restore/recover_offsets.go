@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -66,11 +65,7 @@ func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 	}
 	if known && (now.FirstEpoch != before.FirstEpoch || c.survived.FeatureLevel(command.Feature) < command.Level9) {
 		for i := range min(len(before.Partitions), len(topic.Partitions)) {
-			epochs := topic.Partitions[i].Epochs
-			later := func(e storage.EpochEntry) bool { return e.Epoch > before.Partitions[i].Epoch }
-			if at := slices.IndexFunc(epochs, later); at >= 0 {
-				ends[i] = min(ends[i], epochs[at].StartOffset)
-			}
+			ends[i] = topic.Partitions[i].Epochs.Clamp(before.Partitions[i].Epoch, ends[i])
 		}
 	}
 	if slices.Min(ends) == math.MaxInt64 {

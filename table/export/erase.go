@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/maintain"
@@ -38,7 +39,7 @@ type erasing struct {
 	Erasure
 	last      *Plan
 	lost      Marks
-	epochEnds map[int32]EpochEnd // of Epochs
+	epochEnds map[int32]epochs.End // of Epochs
 
 	mu      sync.Mutex                  // guards the field below
 	cleared map[string][]columns.Misfit // the marks of erased rows, by the path of their file
@@ -120,7 +121,7 @@ func (x *erasing) findLost(ctx context.Context) error {
 // erases reports whether a record is to be removed. One that the log has lost can be older than the erasure although
 // its offset is above the end, and one that reuses a lost offset can be newer although it is below.
 func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte) bool {
-	if end, known := x.epochEnds[partition]; known && offset >= end.Offset && timestampMs >= x.OrderedMs {
+	if end, known := x.epochEnds[partition]; known && offset >= end.EndOffset && timestampMs >= x.OrderedMs {
 		return false
 	}
 	older := partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||

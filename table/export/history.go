@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const (
@@ -17,11 +18,9 @@ const (
 	maxHistory = 8
 )
 
-// History has the last leader epochs of a log, in ascending order. They locate a divergence (KIP-279).
-type History []records.EpochStart
-
-// Histories has a History for each partition. Its text is a list of PARTITION:EPOCH:START[:EPOCH:START…].
-type Histories map[int32]History
+// Histories has the last leader epochs of each partition, which locate a divergence (KIP-279). Its text is a list of
+// PARTITION:EPOCH:START[:EPOCH:START…].
+type Histories map[int32]epochs.History
 
 // MarshalText implements encoding.TextMarshaler.
 func (h Histories) MarshalText() (text []byte, _ error) {
@@ -31,7 +30,7 @@ func (h Histories) MarshalText() (text []byte, _ error) {
 		}
 		text = fmt.Append(text, partition)
 		for _, start := range h[partition] {
-			text = fmt.Appendf(text, ":%d:%d", start.Epoch, start.Offset)
+			text = fmt.Appendf(text, ":%d:%d", start.Epoch, start.StartOffset)
 		}
 	}
 	return text, nil
@@ -50,7 +49,7 @@ func (h *Histories) UnmarshalText(text []byte) error {
 		}
 		partition := int32(number(0, 31))
 		for i := 1; valid && i < len(fields); i += 2 {
-			start := records.EpochStart{Epoch: int32(number(i, 31)), Offset: number(i+1, 63)}
+			start := epochs.Start{Epoch: kafka.LeaderEpoch(number(i, 31)), StartOffset: number(i+1, 63)}
 			(*h)[partition] = append((*h)[partition], start)
 		}
 		if !valid {
@@ -61,31 +60,31 @@ func (h *Histories) UnmarshalText(text []byte) error {
 }
 
 // markAt returns the mark of an offset that a log has reached. An empty history gives one without an epoch.
-func (h History) markAt(offset int64) Mark {
+func markAt(h epochs.History, offset int64) Mark {
 	if len(h) == 0 {
 		return Mark{Offset: offset, Epoch: noEpoch}
 	}
 	newest := h[len(h)-1]
-	return Mark{Offset: offset, Epoch: newest.Epoch, EpochStart: min(newest.Offset, offset)}
+	return Mark{Offset: offset, Epoch: int32(newest.Epoch), EpochStart: min(newest.StartOffset, offset)}
 }
 
-// upTo returns the epochs that lead to a mark. If the history is another log's, as it may be after a rollback of a
+// historyUpTo returns the epochs that lead to a mark. If h is another log's, as it may be after a rollback of a
 // table, that is only the mark's own.
-func (h History) upTo(mark Mark) History {
+func historyUpTo(h epochs.History, mark Mark) epochs.History {
 	for n := len(h); n > 0; n-- {
-		if h[:n].markAt(mark.Offset) == mark {
+		if markAt(h[:n], mark.Offset) == mark {
 			return h[:n]
 		}
 	}
-	return History{{Epoch: mark.Epoch, Offset: mark.EpochStart}}
+	return epochs.History{{Epoch: kafka.LeaderEpoch(mark.Epoch), StartOffset: mark.EpochStart}}
 }
 
-// restores returns the offsets at which a restore or a quorum recovery may have continued the log.
-func (h History) restores() (offsets []int64) {
-	var before int32
+// restoresIn returns the offsets at which a restore or a quorum recovery may have continued the log.
+func restoresIn(h epochs.History) (offsets []int64) {
+	var before kafka.LeaderEpoch
 	for _, start := range h {
-		if start.Epoch-before >= records.RestoreEpochs {
-			offsets = append(offsets, start.Offset)
+		if epochs.SkipsMargin(before, start.Epoch) {
+			offsets = append(offsets, start.StartOffset)
 		}
 		before = start.Epoch
 	}
@@ -102,12 +101,12 @@ func (p *Plan) marks(topicID string) (Marks, Histories) {
 		maps.Copy(marks, p.Table.Next)
 	default:
 		for partition, offset := range p.Next[topicID] {
-			marks[partition] = p.Epochs[topicID][partition].markAt(offset)
+			marks[partition] = markAt(p.Epochs[topicID][partition], offset)
 		}
 	}
 	for partition, mark := range marks {
 		if mark.Epoch != noEpoch {
-			histories[partition] = p.Epochs[topicID][partition].upTo(mark)
+			histories[partition] = historyUpTo(p.Epochs[topicID][partition], mark)
 		}
 	}
 	return marks, histories
@@ -140,7 +139,7 @@ func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
 		before, known := marks[partition]
 		unmarked := known && before.Epoch == noEpoch && len(logs[partition]) > 0 &&
 			start <= max(wanted.To, wanted.LogEnd)
-		if restores := logs[partition].restores(); unmarked && len(restores) > 0 && restores[0] < start {
+		if restores := restoresIn(logs[partition]); unmarked && len(restores) > 0 && restores[0] < start {
 			p.Unverified = append(p.Unverified, Range{Partition: partition, From: restores[0], To: start})
 		}
 		if !known {
@@ -150,7 +149,7 @@ func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
 		}
 	}
 	for partition := range moved {
-		marks[partition], histories[partition] = logs[partition].markAt(p.Next[p.TopicID][partition]), logs[partition]
+		marks[partition], histories[partition] = markAt(logs[partition], p.Next[p.TopicID][partition]), logs[partition]
 	}
 	if len(moved) > 0 && last != nil {
 		p.Number = last.Number + 1
@@ -163,7 +162,9 @@ func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
 
 // setEpochs stores the histories of the plan's topic, without those that a table's marks already express.
 func (p *Plan) setEpochs(last *Plan, histories Histories) {
-	maps.DeleteFunc(histories, func(_ int32, h History) bool { return len(h) == 0 || len(h) == 1 && p.Table != nil })
+	maps.DeleteFunc(histories, func(_ int32, h epochs.History) bool {
+		return len(h) == 0 || len(h) == 1 && p.Table != nil
+	})
 	if p.Epochs = map[string]Histories{}; last != nil {
 		maps.Copy(p.Epochs, last.Epochs)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -20,13 +21,10 @@ type Lineage interface {
 	// LogEpochs returns the newest epoch in each log, given the leaders' epochs. It is lower in a copy.
 	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
 	// EpochEnds returns where an epoch ends in some partitions. It omits those whose leaders do not know.
-	EpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error)
+	EpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error)
 	// KeptStart returns the first offset that is readable, or that an undo can still bring back.
 	KeptStart(ctx context.Context, partition int32) (int64, error)
 }
-
-// EpochEnd is the newest epoch of a log that is not above a requested one, and the offset at which it ends.
-type EpochEnd = records.EpochEnd
 
 // ErrSuperseded says that the cluster is not the one that a table follows any more.
 var ErrSuperseded = errors.New("another cluster was restored from this one and has taken its place, so nothing is " +
@@ -119,7 +117,7 @@ func (e *Export) trace(ctx context.Context, last *Plan, topicID string) (Histori
 		stored = last.Epochs[topicID]
 	}
 	traced, err := records.EpochEnds(e.Lineage.EpochEnds).Trace(ctx, newest,
-		func(partition int32, traced []records.EpochStart) bool {
+		func(partition int32, traced epochs.History) bool {
 			return len(traced) == maxHistory || slices.Contains(stored[partition], traced[0])
 		})
 	logs := Histories{}
@@ -142,25 +140,22 @@ type loss struct {
 func (e *Export) compare(ctx context.Context, marks Marks, histories Histories) (loss, error) {
 	found, rest := loss{ends: map[int32]int64{}}, maps.Clone(histories)
 	for pending := maps.Clone(histories); e.Lineage != nil && len(pending) > 0; {
-		epochs := map[int32]int32{}
+		asked := map[int32]int32{}
 		for partition, own := range pending {
-			epochs[partition] = own[len(own)-1].Epoch
+			asked[partition] = int32(own.Latest())
 		}
-		ends, err := e.Lineage.EpochEnds(ctx, epochs)
+		ends, err := e.Lineage.EpochEnds(ctx, asked)
 		if err != nil {
 			return loss{}, err
 		}
 		clear(pending)
 		for partition, end := range ends {
 			if before, again := found.ends[partition]; again {
-				end.Offset = min(end.Offset, before)
+				end.EndOffset = min(end.EndOffset, before)
 			}
-			own := rest[partition]
-			for ; len(own) > 0 && own[len(own)-1].Epoch > end.Epoch; own = own[:len(own)-1] { // the log lacks it
-				end.Offset = min(end.Offset, own[len(own)-1].Offset)
-			}
-			found.ends[partition], rest[partition] = end.Offset, own
-			if len(own) > 0 && own[len(own)-1].Epoch < end.Epoch && end.Epoch < epochs[partition] {
+			own := rest[partition].Through(end.Epoch) // the log lacks the later epochs
+			found.ends[partition], rest[partition] = rest[partition].Clamp(end.Epoch, end.EndOffset), own
+			if len(own) > 0 && own.Latest() < end.Epoch && int32(end.Epoch) < asked[partition] {
 				pending[partition] = own // the log has an epoch that the mark's lacks
 			}
 		}
@@ -184,9 +179,9 @@ func (e *Export) findLoss(ctx context.Context, last *Plan, topicID string, logs 
 	restored := map[int32]int32{}
 	for partition, log := range logs {
 		newest := log[len(log)-1]
-		if mark := marks[partition]; mark.Epoch == noEpoch && newest.Offset < mark.Offset &&
-			slices.Contains(log.restores(), newest.Offset) {
-			restored[partition] = newest.Epoch
+		if mark := marks[partition]; mark.Epoch == noEpoch && newest.StartOffset < mark.Offset &&
+			slices.Contains(restoresIn(log), newest.StartOffset) {
+			restored[partition] = int32(newest.Epoch)
 		}
 	}
 	if err != nil || len(restored) == 0 {
@@ -194,8 +189,8 @@ func (e *Export) findLoss(ctx context.Context, last *Plan, topicID string, logs 
 	}
 	ends, err := e.Lineage.EpochEnds(ctx, restored)
 	for _, partition := range slices.Sorted(maps.Keys(ends)) {
-		if log, offset := logs[partition], marks[partition].Offset; ends[partition].Offset < offset {
-			found.lost = append(found.lost, Range{Partition: partition, From: log[len(log)-1].Offset, To: offset})
+		if log, offset := logs[partition], marks[partition].Offset; ends[partition].EndOffset < offset {
+			found.lost = append(found.lost, Range{Partition: partition, From: log[len(log)-1].StartOffset, To: offset})
 		}
 	}
 	return found, err
@@ -247,7 +242,7 @@ func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Ba
 	if r.From == r.To {
 		return gaps, failure
 	}
-	found, err := w.compare(ctx, Marks{r.Partition: history.markAt(r.To)}, Histories{r.Partition: history})
+	found, err := w.compare(ctx, Marks{r.Partition: markAt(history, r.To)}, Histories{r.Partition: history})
 	if len(found.lost) > 0 {
 		return nil, fmt.Errorf("%w: the log has lost or replaced %s", errLogChanged, found.lost[0])
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -58,17 +60,17 @@ func (cluster) LogEpochs(_ context.Context, leaders map[int32]int32) (map[int32]
 	return leaders, nil
 }
 
-func (c cluster) EpochEnds(_ context.Context, epochs map[int32]int32) (map[int32]EpochEnd, error) {
-	epoch, asked := epochs[0]
+func (c cluster) EpochEnds(_ context.Context, wanted map[int32]int32) (map[int32]epochs.End, error) {
+	epoch, asked := wanted[0]
 	switch higher := slices.IndexFunc(c.epochs, func(e epochStart) bool { return e.epoch > epoch }); {
 	case !asked || epoch > c.epochs[len(c.epochs)-1].epoch:
 		return nil, nil
 	case higher < 0:
-		return map[int32]EpochEnd{0: {Epoch: epoch, Offset: c.logs[0].end}}, nil
+		return map[int32]epochs.End{0: {Epoch: kafka.LeaderEpoch(epoch), EndOffset: c.logs[0].end}}, nil
 	case higher == 0:
-		return map[int32]EpochEnd{0: {Epoch: epoch, Offset: c.epochs[0].start}}, nil
+		return map[int32]epochs.End{0: {Epoch: kafka.LeaderEpoch(epoch), EndOffset: c.epochs[0].start}}, nil
 	default:
-		return map[int32]EpochEnd{0: {Epoch: c.epochs[higher-1].epoch, Offset: c.epochs[higher].start}}, nil
+		return map[int32]epochs.End{0: {Epoch: kafka.LeaderEpoch(c.epochs[higher-1].epoch), EndOffset: c.epochs[higher].start}}, nil
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/table/export"
@@ -60,7 +62,7 @@ func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[i
 		ends, err := b.logEnds(ctx, leaders)
 		for partition, end := range ends {
 			if end.Epoch >= 0 {
-				epochs[partition] = end.Epoch
+				epochs[partition] = int32(end.Epoch)
 			}
 		}
 		return err
@@ -74,8 +76,8 @@ func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[i
 var errEpochsUnread = errors.New("the read replica has not read the source's leader epochs yet")
 
 // logEnds returns the newest epoch and the end offset of the partitions that are the keys of a map.
-func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[int32]export.EpochEnd, error) {
-	admin, ends := kadm.NewClient(b.Client), map[int32]export.EpochEnd{}
+func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[int32]epochs.End, error) {
+	admin, ends := kadm.NewClient(b.Client), map[int32]epochs.End{}
 	var starts kadm.ListedOffsets
 	listed, err := admin.ListEndOffsets(ctx, b.Topic)
 	for partition := range partitions {
@@ -91,14 +93,14 @@ func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[
 				return nil, fmt.Errorf("partition %d: %w", partition, cmp.Or(start.Err, err, errEpochsUnread))
 			}
 		}
-		ends[partition] = export.EpochEnd{Epoch: end.LeaderEpoch, Offset: end.Offset}
+		ends[partition] = epochs.End{Epoch: kafka.LeaderEpoch(end.LeaderEpoch), EndOffset: end.Offset}
 	}
 	return ends, nil
 }
 
 // EpochEnds implements export.Lineage.
-func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (ends map[int32]export.EpochEnd, err error) {
-	if len(epochs) == 0 {
+func (b *Brokers) EpochEnds(ctx context.Context, asked map[int32]int32) (ends map[int32]epochs.End, err error) {
+	if len(asked) == 0 {
 		return nil, nil
 	}
 	ask := b.epochEnds
@@ -106,7 +108,7 @@ func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (ends m
 		ask = b.sourceEpochEnds
 	}
 	err = persist(ctx, func() (err error) {
-		ends, err = ask(ctx, epochs)
+		ends, err = ask(ctx, asked)
 		return err
 	})
 	if err != nil {
@@ -115,25 +117,25 @@ func (b *Brokers) EpochEnds(ctx context.Context, epochs map[int32]int32) (ends m
 	return ends, nil
 }
 
-func (b *Brokers) epochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	return records.ListEpochEnds(ctx, b.Client, b.Topic, epochs)
+func (b *Brokers) epochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
+	return records.ListEpochEnds(ctx, b.Client, b.Topic, asked)
 }
 
 // sourceEpochEnds is epochEnds for an attached topic, where only a newer epoch ends an epoch. The end of the log does
 // not: this replica may be behind the one that the table was exported from.
-func (b *Brokers) sourceEpochEnds(ctx context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	logs, err := b.logEnds(ctx, epochs)
+func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
+	logs, err := b.logEnds(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := b.epochEnds(ctx, epochs)
+	ends, err := b.epochEnds(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
-	for partition, epoch := range epochs {
-		if log := logs[partition]; epoch >= log.Epoch {
-			ends[partition] = export.EpochEnd{Epoch: epoch, Offset: math.MaxInt64}
-		} else if ends[partition].Offset >= log.Offset { // the manifest has changed between the requests
+	for partition, epoch := range asked {
+		if log := logs[partition]; epoch >= int32(log.Epoch) {
+			ends[partition] = epochs.End{Epoch: kafka.LeaderEpoch(epoch), EndOffset: math.MaxInt64}
+		} else if ends[partition].EndOffset >= log.EndOffset { // the manifest has changed between the requests
 			return nil, fmt.Errorf("partition %d: %w", partition, errEpochsUnread)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
@@ -74,7 +75,7 @@ func upload(t testing.TB, bucket objectstore.Bucket, start, end int64) (snapshot
 		data := batchAt(offset, -1)
 		object, err := segment.New(t.Context(), bytes.NewReader(data), segment.Tail{
 			ClusterID: kafka.UUID{1}, Partition: kafka.TopicIDPartition{ID: kafka.TopicID{2}}, Topic: "t", BaseOffset: offset,
-			EndOffset: offset + 1, UploadID: kafka.NewUUID(), IndexBaseOffset: offset, LeaderEpochs: []segment.EpochStart{{}},
+			EndOffset: offset + 1, UploadID: kafka.NewUUID(), IndexBaseOffset: offset, LeaderEpochs: epochs.History{{}},
 			Contents: segment.Contents{DataBytes: int64(len(data))},
 		})
 		must(t, err)

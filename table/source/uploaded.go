@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Uploaded is the export.Lineage of a snapshot that was made without a broker. The log goes on after the snapshot, so
@@ -26,7 +26,7 @@ func (u Uploaded) LogEpochs(context.Context, map[int32]int32) (map[int32]int32, 
 	for i := range u.Snapshot.Partitions {
 		switch p := &u.Snapshot.Partitions[i]; {
 		case len(p.Epochs) > 0:
-			epochs[p.Partition] = int32(p.Epochs[len(p.Epochs)-1].Epoch)
+			epochs[p.Partition] = int32(p.Epochs.Latest())
 		case p.Start < p.End:
 			return nil, fmt.Errorf("no remote segment of partition %d has readable leader epochs: "+
 				"see `firn tier verify`", p.Partition)
@@ -36,23 +36,13 @@ func (u Uploaded) LogEpochs(context.Context, map[int32]int32) (map[int32]int32, 
 }
 
 // EpochEnds implements export.Lineage.
-func (u Uploaded) EpochEnds(_ context.Context, epochs map[int32]int32) (map[int32]export.EpochEnd, error) {
-	ends := map[int32]export.EpochEnd{}
+func (u Uploaded) EpochEnds(_ context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
+	ends := map[int32]epochs.End{}
 	for i := range u.Snapshot.Partitions {
 		p := &u.Snapshot.Partitions[i]
-		epoch, asked := epochs[p.Partition]
-		if !asked {
-			continue
+		if epoch, found := asked[p.Partition]; found {
+			ends[p.Partition] = p.Epochs.OpenEndOf(kafka.LeaderEpoch(epoch), math.MaxInt64)
 		}
-		end := export.EpochEnd{Epoch: epoch, Offset: math.MaxInt64}
-		next := slices.IndexFunc(p.Epochs, func(start segment.EpochStart) bool { return int32(start.Epoch) > epoch })
-		if next >= 0 {
-			end.Offset = p.Epochs[next].StartOffset
-		}
-		if next > 0 {
-			end.Epoch = int32(p.Epochs[next-1].Epoch)
-		}
-		ends[p.Partition] = end
 	}
 	return ends, nil
 }

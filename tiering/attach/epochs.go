@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -27,13 +26,6 @@ const (
 )
 
 func lacksEpochs(m command.AttachedManifest) bool { return len(m.Epochs) == 0 && len(m.Items) > 0 }
-
-func newestEpoch(epochs []command.EpochStart) kafka.LeaderEpoch {
-	if len(epochs) == 0 {
-		return kafka.NoLeaderEpoch
-	}
-	return epochs[len(epochs)-1].Epoch
-}
 
 // readEpochs fills in leader epochs from the newest segment of each manifest. A partition can be served without them.
 func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
@@ -87,7 +79,7 @@ func (p *pass) readEpochsOf(ctx context.Context, trees *manifest.Manifests, memo
 	}
 	for _, start := range tail.LeaderEpochs[max(len(tail.LeaderEpochs)-maxEpochs, 0):] {
 		if start.StartOffset < m.End {
-			m.Epochs = append(m.Epochs, command.EpochStart{Epoch: start.Epoch, StartOffset: start.StartOffset})
+			m.Epochs = append(m.Epochs, start)
 			m.LeaderEpoch = max(m.LeaderEpoch, start.Epoch)
 		}
 	}

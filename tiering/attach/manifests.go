@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/sharestate"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -48,7 +48,7 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 	p.readEpochs(ctx, all)
 	for i := range all {
 		if served, found := img.PartitionByID(all[i].Partition); found && served.Tier != nil &&
-			sharestate.FollowsRestore(newestEpoch(served.SourceEpochs), newestEpoch(all[i].Epochs)) {
+			epochs.FollowsRestore(served.SourceEpochs.Latest(), all[i].Epochs.Latest()) {
 			// Readers compare their positions only in a new epoch, and a restored replica's is as high as the source's.
 			all[i].LeaderEpoch = max(all[i].LeaderEpoch, served.Epoch+1)
 		}
@@ -138,7 +138,7 @@ func nextManifest(before command.AttachedManifest, from *checkpoint.Partition, f
 	next.Items, next.Start = items[first:], max(next.Start, items[first].Summary().BaseOffset)
 	switch last, n := newest(items), len(before.Epochs); {
 	case last.LeaderEpoch == 0:
-		next.Epochs = []command.EpochStart{{}}
+		next.Epochs = epochs.History{{}}
 	case n > 0 && before.Epochs[n-1].Epoch == last.LeaderEpoch, last.UploadID == newest(before.Items).UploadID:
 		next.Epochs = before.Epochs
 	}

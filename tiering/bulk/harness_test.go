@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -166,7 +167,7 @@ func (h *history) add(partition int32, hole int64, interval int, batches []recor
 		ClusterID: cluster, Partition: kafka.TopicIDPartition{ID: topicID, Partition: partition}, Topic: "events",
 		BaseOffset: p.End, EndOffset: end, UploadID: h.id(), IndexBaseOffset: p.End, OffsetIndex: index,
 		FirstAppendedAt: -1, LastAppendedAt: -1, AbortedTransactions: aborted,
-		LeaderEpochs: []segment.EpochStart{{StartOffset: 0}},
+		LeaderEpochs: epochs.History{{StartOffset: 0}},
 	}
 	tail.DataBytes = int64(len(data))
 	object, err := segment.New(context.Background(), bytes.NewReader(data), tail)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/restore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Snapshot is what of a topic is in the bucket, as of one moment.
@@ -38,7 +38,7 @@ type Partition struct {
 	// Items are the top level of the manifest, by offset. They may reach beyond Start and End.
 	Items []command.Item
 	// Epochs are the leader epochs of the records below End. Only FromBucket sets them.
-	Epochs []segment.EpochStart
+	Epochs epochs.History
 }
 
 // Range is the range [From, To) of a partition.
@@ -101,7 +101,7 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 		to := Partition{Partition: int32(i), Start: from.ShownStart(), End: from.End, Items: from.Items}
 		for _, start := range from.Epochs {
 			if start.StartOffset < from.End {
-				to.Epochs = append(to.Epochs, segment.EpochStart{Epoch: start.Epoch, StartOffset: start.StartOffset})
+				to.Epochs = append(to.Epochs, start)
 			}
 		}
 		snapshot.Partitions = append(snapshot.Partitions, to)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -27,7 +28,7 @@ func putSegment(t *testing.T, bucket objectstore.Bucket, base, end int64, epoch 
 	object, err := segment.New(t.Context(), bytes.NewReader(data), segment.Tail{
 		ClusterID: ours, Partition: rolled, Topic: "events", BaseOffset: base, EndOffset: end, LeaderEpoch: epoch,
 		UploadID: id(upload), LogStartOffset: logStart, IndexBaseOffset: base, FirstAppendedAt: 1, LastAppendedAt: 1,
-		LeaderEpochs: []segment.EpochStart{{Epoch: epoch, StartOffset: base}},
+		LeaderEpochs: epochs.History{{Epoch: epoch, StartOffset: base}},
 		Contents:     segment.Contents{DataBytes: int64(len(data))},
 	})
 	must(t, err)

@@ -174,11 +174,6 @@ func (f *filter) Command(replace command.ReplaceRange) command.Command {
 
 // coveredEnd returns the offset from which a log has no record that an erasure covers.
 func coveredEnd(log *storage.Log, covered image.ErasedPartition) int64 {
-	end := min(covered.End, log.EndOffset())
-	for _, entry := range log.Epochs() {
-		if entry.Epoch > covered.Epoch {
-			return min(end, entry.StartOffset)
-		}
-	}
-	return end
+	history, end := log.EpochsAndEnd()
+	return history.Clamp(covered.Epoch, min(covered.End, end))
 }

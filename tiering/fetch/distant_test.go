@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -91,7 +92,7 @@ func (s *steadyStore) add(segments int, batches int64, batchBytes int) {
 		tail := segment.Tail{
 			ClusterID: cluster, Partition: tp, Topic: "events", BaseOffset: r.next, EndOffset: r.next + batches,
 			UploadID: kafka.UUID{1, byte(len(r.entries) >> 8), byte(len(r.entries))}, IndexBaseOffset: r.next,
-			FirstAppendedAt: -1, LastAppendedAt: -1, LeaderEpochs: []segment.EpochStart{{}},
+			FirstAppendedAt: -1, LastAppendedAt: -1, LeaderEpochs: epochs.History{{}},
 		}
 		tail.DataBytes = batches * int64(len(data.batch))
 		object, err := segment.New(context.Background(), io.NewSectionReader(data, 0, tail.DataBytes), tail)

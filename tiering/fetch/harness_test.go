@@ -20,6 +20,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -168,10 +169,10 @@ func (r *remote) add(hole int64, batches ...record.Batch) {
 	}
 	for i, entry := range r.entries {
 		tail.LeaderEpochs = append(tail.LeaderEpochs,
-			segment.EpochStart{Epoch: kafka.LeaderEpoch(i), StartOffset: entry.BaseOffset})
+			epochs.Start{Epoch: kafka.LeaderEpoch(i), StartOffset: entry.BaseOffset})
 	}
 	tail.LeaderEpochs = append(tail.LeaderEpochs,
-		segment.EpochStart{Epoch: kafka.LeaderEpoch(len(r.entries)), StartOffset: base})
+		epochs.Start{Epoch: kafka.LeaderEpoch(len(r.entries)), StartOffset: base})
 	tail.DataBytes = int64(len(data))
 	object, err := segment.New(context.Background(), bytes.NewReader(data), tail)
 	must(r.t, err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sort"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -12,7 +11,6 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // OffsetForTimestamp finds the first remote record at or after the log start whose timestamp is at or after the given
@@ -125,16 +123,8 @@ func (o *object) look(ctx context.Context, at batchAt, timestamp, from int64) (s
 // at adds the leader epoch that a record was written under.
 func (o *object) at(match record.TimestampOffset) storage.TimestampOffset {
 	return storage.TimestampOffset{
-		Offset: match.Offset, Timestamp: match.Timestamp, Epoch: epochAt(o.tail.LeaderEpochs, match.Offset),
+		Offset: match.Offset, Timestamp: match.Timestamp, Epoch: o.tail.LeaderEpochs.At(match.Offset),
 	}
-}
-
-func epochAt(epochs []segment.EpochStart, offset int64) kafka.LeaderEpoch {
-	n := sort.Search(len(epochs), func(i int) bool { return epochs[i].StartOffset > offset })
-	if n == 0 {
-		return kafka.NoLeaderEpoch
-	}
-	return epochs[n-1].Epoch
 }
 
 // MaxTimestamp finds the first remote record with the largest timestamp. The manifest has it; only where the log start

@@ -44,7 +44,7 @@ func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) e
 		}
 		one.plan.NextProducerID = p.plan.NextProducerID
 		one.finish()
-		p.plan.NextProducerID = one.plan.NextProducerID - producerMargin
+		p.plan.NextProducerID = one.plan.NextProducerID - image.ProducerIDMargin
 		p.plan.Deleted = append(p.plan.Deleted, DeletedTopic{Topic: one.plan.Topics[0], Deletion: *deleted})
 	}
 	return nil

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -100,7 +101,7 @@ func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) ch
 func (p *planner) finish() {
 	for _, a := range p.plan.Attachments {
 		for i := range a.Attached {
-			a.Attached[i].LeaderEpoch += epochMargin
+			a.Attached[i].LeaderEpoch += epochs.Margin
 		}
 	}
 	next := p.plan.NextProducerID
@@ -108,7 +109,7 @@ func (p *planner) finish() {
 		topic := &p.plan.Topics[i]
 		for j := range topic.Partitions {
 			partition := &topic.Partitions[j]
-			partition.LeaderEpoch += epochMargin
+			partition.LeaderEpoch += epochs.Margin
 			producers, err := storage.ParseProducerSnapshot(partition.Producers)
 			if err != nil {
 				// The tail's checksum was right: whoever wrote it wrote this. The log can do without.
@@ -117,11 +118,12 @@ func (p *planner) finish() {
 			}
 			for _, producer := range producers {
 				// An id far ahead was copied by a link, and belongs to the range of another cluster.
-				if image.ProducerIDRange(producer.ProducerID) <= image.ProducerIDRange(p.plan.NextProducerID+producerMargin) {
+				if image.ProducerIDRange(producer.ProducerID) <=
+					image.ProducerIDRange(p.plan.NextProducerID+image.ProducerIDMargin) {
 					next = max(next, producer.ProducerID+1)
 				}
 			}
 		}
 	}
-	p.plan.NextProducerID = next + producerMargin
+	p.plan.NextProducerID = next + image.ProducerIDMargin
 }

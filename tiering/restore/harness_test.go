@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -105,7 +106,7 @@ func (c *cluster) upload(topic *image.Topic, partition int32, base, end int64, c
 	tail := segment.Tail{
 		ClusterID: old, Partition: kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, Topic: topic.Name,
 		BaseOffset: base, EndOffset: end, LeaderEpoch: 2, UploadID: newID(), IndexBaseOffset: base, FirstAppendedAt: 1,
-		LastAppendedAt: 1, LeaderEpochs: []segment.EpochStart{{Epoch: 2, StartOffset: 0}},
+		LastAppendedAt: 1, LeaderEpochs: epochs.History{{Epoch: 2, StartOffset: 0}},
 		Contents: segment.Contents{DataBytes: int64(len(data))},
 	}
 	if change != nil {

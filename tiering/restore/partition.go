@@ -101,7 +101,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	}
 	to.Undo, to.LocalUndo = from.Undo.Within(to.Start, to.End), from.Undo.Within(to.Start, math.MaxInt64)
 	if last != nil {
-		to.Epochs = epochEntries(last.LeaderEpochs)
+		to.Epochs = last.LeaderEpochs
 		if last.EndOffset == to.End {
 			to.Producers = producersOf(last, from.LeaderEpoch)
 		}

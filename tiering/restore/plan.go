@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -80,11 +80,11 @@ type Partition struct {
 	Items         []command.Item // the manifest
 	Segments      int64          // those that are part of the log
 	Bytes         int64
-	Found         int                  // segments that are newer than the checkpoint
-	Epochs        []storage.EpochEntry // from the log start on
-	Producers     []byte               // Kafka's .snapshot file, as of End; nil if there are none
-	Damaged       []string             // objects that cannot be read
-	Lost          []segment.Lost       // offsets that were corrupt before their upload
+	Found         int            // segments that are newer than the checkpoint
+	Epochs        epochs.History // from the log start on
+	Producers     []byte         // Kafka's .snapshot file, as of End; nil if there are none
+	Damaged       []string       // objects that cannot be read
+	Lost          []segment.Lost // offsets that were corrupt before their upload
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. It is 0 if there is no such time.
 	CompleteUntil int64
 	Undo          image.Undo // with the times that are left
@@ -123,16 +123,8 @@ type Clamp struct {
 	Restored  int64
 }
 
-const (
-	// epochMargin is how far the leader epochs go up. Clients know those of restarts that left nothing in the bucket,
-	// and pass over metadata with an epoch below the one they know.
-	epochMargin = 1000
-	// cacheBytes is for sealed parts of manifests. Hardly any is read, and none twice.
-	cacheBytes = 16 << 20
-	// producerMargin is how far the producer ids go up, for the same reason: many times what a cluster hands out between
-	// two checkpoints.
-	producerMargin = 1 << 30
-)
+// cacheBytes is for sealed parts of manifests. Hardly any is read, and none twice.
+const cacheBytes = 16 << 20
 
 // MakePlan reads from the bucket what would come back.
 func MakePlan(ctx context.Context, options Options) (*Plan, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -34,7 +35,7 @@ func TestAPlanGoesUpToWhatWasUploadedLast(t *testing.T) {
 	c.checkpoint()
 	c.upload(topic, 0, 10, 20, func(tail *segment.Tail) {
 		tail.LeaderEpoch, tail.LogStartOffset, tail.ProducerSnapshot = 5, 3, producers(90_000)
-		tail.LeaderEpochs = []segment.EpochStart{{Epoch: 2, StartOffset: 3}, {Epoch: 5, StartOffset: 12}}
+		tail.LeaderEpochs = epochs.History{{Epoch: 2, StartOffset: 3}, {Epoch: 5, StartOffset: 12}}
 	})
 	plan := c.plan(restore.Options{})
 	p := plan.Topics[0].Partitions[0]

@@ -5,16 +5,17 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
 // producersOf returns the producer snapshot of a segment, for a partition that is at a leader epoch. Only a restore or
-// a recovery raises the epoch by epochMargin. The segment may then be that of a topic that was added to another
+// a recovery raises the epoch by epochs.Margin. The segment may then be that of a topic that was added to another
 // cluster, and so may its rewritten copy, which keeps the epoch.
 func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
-	if epoch-tail.LeaderEpoch < epochMargin {
+	if !epochs.SkipsMargin(tail.LeaderEpoch, epoch) {
 		return tail.ProducerSnapshot
 	}
 	return WithoutSharedIDs(tail.ProducerSnapshot)

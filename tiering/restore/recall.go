@@ -45,7 +45,7 @@ func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall
 			return nil, markDamage(err)
 		}
 		return &storage.RestoredLog{
-			Epochs: epochEntries(tail.LeaderEpochs), Producers: producersOf(tail, tree.LeaderEpoch),
+			Epochs: tail.LeaderEpochs, Producers: producersOf(tail, tree.LeaderEpoch),
 		}, nil
 	}
 }
@@ -55,12 +55,4 @@ func markDamage(err error) error {
 		return fmt.Errorf("%w: %w", storage.ErrRemoteDamaged, err)
 	}
 	return err
-}
-
-func epochEntries(starts []segment.EpochStart) []storage.EpochEntry {
-	entries := make([]storage.EpochEntry, len(starts))
-	for i, start := range starts {
-		entries[i] = storage.EpochEntry{Epoch: start.Epoch, StartOffset: start.StartOffset}
-	}
-	return entries
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/restore"
@@ -18,7 +19,7 @@ func TestALogThatIsLostIsToldWhatTheNewestSegmentKnows(t *testing.T) {
 	first, _ := c.upload(topic, 0, 0, 10, nil)
 	second, _ := c.upload(topic, 0, 10, 20, func(tail *segment.Tail) {
 		tail.ProducerSnapshot = producers(7)
-		tail.LeaderEpochs = []segment.EpochStart{{Epoch: 2, StartOffset: 0}, {Epoch: 5, StartOffset: 12}}
+		tail.LeaderEpochs = epochs.History{{Epoch: 2, StartOffset: 0}, {Epoch: 5, StartOffset: 12}}
 	})
 	c.commit(topic, 0, first, second)
 	manifests := manifest.New(manifest.Options{Source: c, Bucket: c.bucket, ClusterID: old, CacheBytes: 1 << 20})
@@ -27,7 +28,7 @@ func TestALogThatIsLostIsToldWhatTheNewestSegmentKnows(t *testing.T) {
 	got, err := recall(t.Context(), id, 20)
 	must(t, err)
 	want := &storage.RestoredLog{
-		Epochs: []storage.EpochEntry{{Epoch: 2, StartOffset: 0}, {Epoch: 5, StartOffset: 12}}, Producers: producers(7),
+		Epochs: epochs.History{{Epoch: 2, StartOffset: 0}, {Epoch: 5, StartOffset: 12}}, Producers: producers(7),
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -64,13 +66,13 @@ func (p *Plan) pass(other *checkpoint.Checkpoint) {
 	}
 	if succeeds {
 		p.noteCommitted(other)
-		p.NextProducerID = max(p.NextProducerID, other.Root.NextProducerID+producerMargin)
+		p.NextProducerID = max(p.NextProducerID, other.Root.NextProducerID+image.ProducerIDMargin)
 		p.unreadableSuccessor = p.unreadableSuccessor || len(other.Damaged) > 0
 	}
 }
 
 func (p *Partition) pass(theirs *checkpoint.Partition) {
-	p.LeaderEpoch = max(p.LeaderEpoch, theirs.LeaderEpoch+epochMargin)
+	p.LeaderEpoch = max(p.LeaderEpoch, theirs.LeaderEpoch+epochs.Margin)
 	p.Seen = max(p.Seen, theirs.End, theirs.Ceiling, theirs.Watermark.Offset)
 	p.ReplacedMargin = max(p.ReplacedMargin, theirs.Watermark.Margin)
 	if theirs.Watermark.Offset > theirs.Ceiling && theirs.Watermark != p.Watermark { // it has records of its own

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -80,7 +81,7 @@ func tailFor(b built, base, end int64) segment.Tail {
 		LastAppendedAt:  1_700_000_009_000,
 		OffsetIndex:     b.offsetIndex,
 		TimeIndex:       b.timeIndex,
-		LeaderEpochs:    []segment.EpochStart{{Epoch: 0, StartOffset: 5}, {Epoch: 3, StartOffset: 90}},
+		LeaderEpochs:    epochs.History{{Epoch: 0, StartOffset: 5}, {Epoch: 3, StartOffset: 90}},
 		AbortedTransactions: []segment.AbortedTransaction{
 			{ProducerID: 4000, FirstOffset: 101, LastOffset: 104, LastStableOffset: 102},
 		},

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -115,7 +116,7 @@ func TestOnlyDataThatFitsBecomesAnObject(t *testing.T) {
 		{"a time index past the range", 100, 104, sound,
 			func(b *built, tail *segment.Tail) { tail.TimeIndex[11] = 99 }, "time index"},
 		{"epochs out of order", 100, 104, sound, func(_ *built, tail *segment.Tail) {
-			tail.LeaderEpochs = []segment.EpochStart{{Epoch: 2, StartOffset: 5}, {Epoch: 2, StartOffset: 9}}
+			tail.LeaderEpochs = epochs.History{{Epoch: 2, StartOffset: 5}, {Epoch: 2, StartOffset: 9}}
 		}, "leader epoch 2 does not follow 2"},
 	}
 	for _, test := range cases {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -191,11 +192,11 @@ func (t *Tail) parseLeaderEpochs(data []byte) error {
 	if err := checkMultiple(data, epochSize); err != nil || len(data) == 0 {
 		return err
 	}
-	t.LeaderEpochs = make([]EpochStart, len(data)/epochSize)
+	t.LeaderEpochs = make(epochs.History, len(data)/epochSize)
 	for i := range t.LeaderEpochs {
 		entry := data[i*epochSize:]
 		epoch := kafka.LeaderEpoch(binary.BigEndian.Uint32(entry))
-		t.LeaderEpochs[i] = EpochStart{Epoch: epoch, StartOffset: int64At(entry, 4)}
+		t.LeaderEpochs[i] = epochs.Start{Epoch: epoch, StartOffset: int64At(entry, 4)}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -31,8 +32,8 @@ type Tail struct {
 	OffsetIndex         []byte // Kafka's file; positions are positions in the data
 	TimeIndex           []byte // Kafka's file
 	AbortedTransactions []AbortedTransaction
-	LeaderEpochs        []EpochStart // from the log start on
-	ProducerSnapshot    []byte       // Kafka's file
+	LeaderEpochs        epochs.History // from the log start on
+	ProducerSnapshot    []byte         // Kafka's file
 
 	Lost []Lost // ascending
 
@@ -41,12 +42,6 @@ type Tail struct {
 	StoredEnds []int64
 
 	parsedBytes int32 // length of what was parsed, which may have had sections that this program does not know; else 0
-}
-
-// EpochStart says where a leader epoch began.
-type EpochStart struct {
-	Epoch       kafka.LeaderEpoch
-	StartOffset int64
 }
 
 // AbortedTransaction is one entry of Kafka's transaction index.

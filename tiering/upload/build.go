@@ -139,8 +139,7 @@ func (t *Task) tail(log *storage.Log, job Job, id kafka.UUID) (segment.Tail, err
 	}
 	for _, entry := range log.Epochs() {
 		if entry.StartOffset < job.EndOffset {
-			tail.LeaderEpochs = append(tail.LeaderEpochs,
-				segment.EpochStart{Epoch: entry.Epoch, StartOffset: entry.StartOffset})
+			tail.LeaderEpochs = append(tail.LeaderEpochs, entry)
 		}
 	}
 	return tail, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -111,15 +111,15 @@ type result struct {
 
 type results map[kafka.TopicPartition]result
 
-func (r results) of(c *comparison) (storage.EpochEndOffset, error) {
+func (r results) of(c *comparison) (epochs.End, error) {
 	one, found := r[c.TopicPartition()]
 	switch {
 	case !found:
-		return storage.EpochEndOffset{}, errOmitted
+		return epochs.End{}, errOmitted
 	case one.code != 0:
-		return storage.EpochEndOffset{}, fmt.Errorf("broker %d of the source: %w", c.leader, kafka.Errno(one.code))
+		return epochs.End{}, fmt.Errorf("broker %d of the source: %w", c.leader, kafka.Errno(one.code))
 	}
-	return storage.EpochEndOffset{Epoch: kafka.LeaderEpoch(one.epoch), EndOffset: one.offset}, nil
+	return epochs.End{Epoch: kafka.LeaderEpoch(one.epoch), EndOffset: one.offset}, nil
 }
 
 func askEpochs(ctx context.Context, client *source.Client, all []*comparison) (results, error) {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/source"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -30,9 +30,9 @@ type comparison struct {
 	// The rest describes the source.
 	leader     kafka.BrokerID
 	epoch      kafka.LeaderEpoch
-	start, end int64                  // end is -1 if unknown
-	startEpoch kafka.LeaderEpoch      // -1 if unknown
-	epochEnd   storage.EpochEndOffset // for latest; its offset is -1 if unknown
+	start, end int64             // end is -1 if unknown
+	startEpoch kafka.LeaderEpoch // -1 if unknown
+	epochEnd   epochs.End        // for latest; its offset is -1 if unknown
 	err        error
 }
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
@@ -301,7 +301,7 @@ func (s *stream) noteSource(response replica.Fetched) {
 	}
 	s.verified, s.contact = true, now
 	s.sourceStart, s.sourceEnd = response.LogStartOffset, max(response.HighWatermark, end)
-	s.SetSourceEnd(&storage.EpochEndOffset{Epoch: s.epoch, EndOffset: s.sourceEnd})
+	s.SetSourceEnd(&epochs.End{Epoch: s.epoch, EndOffset: s.sourceEnd})
 }
 
 func (s *stream) noteCopied(size int) {

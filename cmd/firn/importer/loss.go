@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -77,7 +79,7 @@ func (p *producer) findLoss(partitions int32) (loss, error) {
 	}
 	found.whole = !unmarked
 	for partition, m := range p.marks {
-		found.whole = found.whole && kept[partition].Offset <= m.first
+		found.whole = found.whole && kept[partition].EndOffset <= m.first
 	}
 	return found, nil
 }
@@ -93,15 +95,15 @@ func (p *producer) judgeUnmarked(partitions int32) (found loss, err error) {
 		return loss{}, err
 	}
 	var offsets int64
-	var epoch int32
+	var epoch kafka.LeaderEpoch
 	for _, log := range logs {
-		offsets, epoch = offsets+log.Offset, max(epoch, log.Epoch)
+		offsets, epoch = offsets+log.EndOffset, max(epoch, log.Epoch)
 	}
 	switch found.whole, found.doubt = offsets == 0, epoch > 0; {
 	case offsets < p.committed.Records:
 		found.cause = fmt.Sprintf("the topic has lost rows: earlier runs have sent %d, but it has only %d offsets",
 			p.committed.Records, offsets)
-	case epoch >= records.RestoreEpochs:
+	case epoch >= epochs.Margin:
 		found.cause = "the topic may have lost rows of earlier runs: it was restored, and the position of an earlier " +
 			"release does not show whether that was after the import"
 	}
@@ -109,20 +111,20 @@ func (p *producer) judgeUnmarked(partitions int32) (found loss, err error) {
 }
 
 func (p *producer) epochEnds() records.EpochEnds {
-	return func(ctx context.Context, epochs map[int32]int32) (map[int32]records.EpochEnd, error) {
-		return records.ListEpochEnds(ctx, p.client.Client, p.topic, epochs)
+	return func(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
+		return records.ListEpochEnds(ctx, p.client.Client, p.topic, asked)
 	}
 }
 
 // keptEnds returns where the epochs of some marks end (KIP-320). Without an epoch, that is the end of the log.
-func (p *producer) keptEnds(of marks) (map[int32]records.EpochEnd, error) {
-	epochs := map[int32]int32{}
+func (p *producer) keptEnds(of marks) (map[int32]epochs.End, error) {
+	asked := map[int32]int32{}
 	for partition, m := range of {
 		if m.epoch >= 0 {
-			epochs[partition] = m.epoch
+			asked[partition] = int32(m.epoch)
 		}
 	}
-	kept, err := p.epochEnds()(p.client.Ctx, epochs)
+	kept, err := p.epochEnds()(p.client.Ctx, asked)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +141,7 @@ func (p *producer) keptEnds(of marks) (map[int32]records.EpochEnd, error) {
 
 // checkLeaders returns a retriable error if a leader has not reached the epoch of a mark: it was replaced, and does not
 // know what its successor has. Only in a recreated topic do the epochs start again.
-func (p *producer) checkLeaders(of marks, logs map[int32]records.EpochEnd) error {
+func (p *producer) checkLeaders(of marks, logs map[int32]epochs.End) error {
 	for _, partition := range slices.Sorted(maps.Keys(logs)) {
 		if logs[partition].Epoch >= of[partition].epoch {
 			continue
@@ -156,9 +158,9 @@ func (p *producer) checkLeaders(of marks, logs map[int32]records.EpochEnd) error
 }
 
 // lost describes the first partition that lacks the last record of its mark. It is empty if there is none.
-func (m marks) lost(kept map[int32]records.EpochEnd) string {
+func (m marks) lost(kept map[int32]epochs.End) string {
 	for _, partition := range slices.Sorted(maps.Keys(m)) {
-		if end := kept[partition]; end.Offset < m[partition].end || end.Epoch < m[partition].epoch {
+		if !kept[partition].Covers(m[partition].epoch, m[partition].end) {
 			return fmt.Sprintf("the topic has lost imported rows, as in a restore or an unclean election: "+
 				"partition %d no longer has the one at offset %d", partition, m[partition].end-1)
 		}
@@ -167,9 +169,9 @@ func (m marks) lost(kept map[int32]records.EpochEnd) string {
 }
 
 // findAborted describes the first partition that has kept the last record of its mark, but not its commit marker.
-func (p *producer) findAborted(kept map[int32]records.EpochEnd) (string, error) {
+func (p *producer) findAborted(kept map[int32]epochs.End) (string, error) {
 	near := slices.DeleteFunc(slices.Sorted(maps.Keys(p.marks)), func(partition int32) bool {
-		return kept[partition].Offset-p.marks[partition].end > markerOffsets
+		return kept[partition].EndOffset-p.marks[partition].end > markerOffsets
 	})
 	logs, err := p.logEnds(near)
 	if err != nil {

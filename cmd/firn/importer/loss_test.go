@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
 )
 
 // site is a user whose broker can be restored from its bucket.
@@ -198,8 +198,8 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 
 func TestAMarkIsLostUnlessItsEpochReachesItsEnd(t *testing.T) {
 	m := marks{0: {first: 10, end: 20, epoch: 3}}
-	for end, lost := range map[records.EpochEnd]bool{{Epoch: 3, Offset: 20}: false, {Epoch: 3, Offset: 19}: true, {Epoch: 2, Offset: 30}: true} {
-		if cause := m.lost(map[int32]records.EpochEnd{0: end}); (cause != "") != lost {
+	for end, lost := range map[epochs.End]bool{{Epoch: 3, EndOffset: 20}: false, {Epoch: 3, EndOffset: 19}: true, {Epoch: 2, EndOffset: 30}: true} {
+		if cause := m.lost(map[int32]epochs.End{0: end}); (cause != "") != lost {
 			t.Errorf("%+v: %q", end, cause)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // pageMarks keeps the metadata of an offset near 1 KB, a quarter of the default offset.metadata.max.bytes.
@@ -20,8 +21,8 @@ const pageMarks = 16
 
 // mark says where the records of an input are in one partition.
 type mark struct {
-	first, end int64 // end is 0 if there are none
-	epoch      int32 // the leader epoch of the last record, or -1
+	first, end int64             // end is 0 if there are none
+	epoch      kafka.LeaderEpoch // of the last record, or -1
 }
 
 // marks has a mark for each partition with records.
@@ -54,7 +55,7 @@ func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool
 		}
 		last = max(last, one.More)
 		for _, m := range one.Marks {
-			found[int32(m[0])] = mark{first: m[1], end: m[2], epoch: int32(m[3])}
+			found[int32(m[0])] = mark{first: m[1], end: m[2], epoch: kafka.LeaderEpoch(m[3])}
 		}
 	}
 	return found, false
@@ -92,35 +93,35 @@ func (p *producer) nextMarks() (marks, error) {
 	}
 	newest := map[int32]int32{}
 	for partition, log := range logs {
-		if log.Offset < next[partition].end { // the epoch of a replaced leader would make the mark look lost
+		if log.EndOffset < next[partition].end { // the epoch of a replaced leader would make the mark look lost
 			return nil, fmt.Errorf("the leader of partition %d lacks the acknowledged record at offset %d; run the "+
 				"command again: %w", partition, next[partition].end-1, kerr.OffsetNotAvailable)
 		}
 		if log.Epoch >= 0 {
-			newest[partition] = log.Epoch
+			newest[partition] = int32(log.Epoch)
 		}
 	}
 	// An election may have followed the last record.
-	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, func(partition int32, traced []records.EpochStart) bool {
-		return traced[0].Offset < next[partition].end
+	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, func(partition int32, traced epochs.History) bool {
+		return traced[0].StartOffset < next[partition].end
 	})
-	for partition, epochs := range traced {
+	for partition, history := range traced {
 		one := next[partition]
-		one.epoch = epochs[0].Epoch
+		one.epoch = history[0].Epoch
 		next[partition] = one
 	}
 	return next, err
 }
 
 // logEnds returns the leader epoch and the end offset of some partitions.
-func (p *producer) logEnds(partitions []int32) (map[int32]records.EpochEnd, error) {
+func (p *producer) logEnds(partitions []int32) (map[int32]epochs.End, error) {
 	const latest = -1
 	return p.listOffsets(partitions, latest)
 }
 
 // listOffsets returns the first offset at or after a timestamp in some partitions, or -1 where there is none.
-func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]records.EpochEnd, error) {
-	ends := map[int32]records.EpochEnd{}
+func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]epochs.End, error) {
+	ends := map[int32]epochs.End{}
 	if len(partitions) == 0 {
 		return ends, nil
 	}
@@ -140,7 +141,7 @@ func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]r
 			if err := kerr.ErrorForCode(listed.ErrorCode); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", listed.Partition, err)
 			}
-			ends[listed.Partition] = records.EpochEnd{Epoch: listed.LeaderEpoch, Offset: listed.Offset}
+			ends[listed.Partition] = epochs.End{Epoch: kafka.LeaderEpoch(listed.LeaderEpoch), EndOffset: listed.Offset}
 		}
 	}
 	if len(ends) < len(partitions) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -28,7 +28,7 @@ type job struct {
 	noted         map[string]bool
 	resumed       map[string]bool // the names under which this run has connected
 
-	restores map[int32]records.EpochStart // of the topic, by partition; nil until a file needs them
+	restores map[int32]epochs.Start // of the topic, by partition; nil until a file needs them
 }
 
 // imported is what the command has done.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
 )
 
 // clockSkew is how far the brokers' clocks may be behind that of a file.
@@ -17,13 +17,13 @@ const clockSkew = time.Minute
 
 // restoredEpochs returns the leader epochs that are high enough to follow a restore or a quorum recovery.
 func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
-	epochs := map[int32]int32{}
+	restored := map[int32]int32{}
 	for partition, detail := range partitions {
-		if detail.Leader >= 0 && detail.LeaderEpoch >= records.RestoreEpochs {
-			epochs[partition] = detail.LeaderEpoch
+		if detail.Leader >= 0 && detail.LeaderEpoch >= epochs.Margin {
+			restored[partition] = detail.LeaderEpoch
 		}
 	}
-	return epochs
+	return restored
 }
 
 // staleWarning is empty unless a restore may have kept rows of a file that its position does not count. A position is
@@ -62,18 +62,18 @@ func (j *job) staleWarning(in *input, p *producer) (string, error) {
 }
 
 // lastRestores returns the first epoch after the last restore, in the partitions that have records from before it.
-func (p *producer) lastRestores(newest map[int32]int32) (map[int32]records.EpochStart, error) {
-	jumps := func(_ int32, traced []records.EpochStart) bool {
-		return len(traced) > 1 && traced[1].Epoch-traced[0].Epoch >= records.RestoreEpochs
+func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start, error) {
+	jumps := func(_ int32, traced epochs.History) bool {
+		return len(traced) > 1 && epochs.SkipsMargin(traced[0].Epoch, traced[1].Epoch)
 	}
 	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, jumps)
 	if err != nil {
 		return nil, err
 	}
-	restores := map[int32]records.EpochStart{}
-	for partition, epochs := range traced {
-		if jumps(partition, epochs) {
-			restores[partition] = epochs[1]
+	restores := map[int32]epochs.Start{}
+	for partition, history := range traced {
+		if jumps(partition, history) {
+			restores[partition] = history[1]
 		}
 	}
 	return restores, nil
@@ -81,20 +81,20 @@ func (p *producer) lastRestores(newest map[int32]int32) (map[int32]records.Epoch
 
 // hasUncounted reports whether a restore has kept records after the position, and anything written since a time. A
 // commit marker has the broker's time, whatever the timestamps of the rows are.
-func (p *producer) hasUncounted(restores map[int32]records.EpochStart, since time.Time) (bool, error) {
+func (p *producer) hasUncounted(restores map[int32]epochs.Start, since time.Time) (bool, error) {
 	beyond := maps.Clone(restores)
 	for partition, restore := range restores {
 		switch m, marked := p.marks[partition]; {
 		case !marked:
 		case m.epoch >= restore.Epoch: // the position was committed after the restore
 			return false, nil
-		case restore.Offset <= m.end+1: // only the marker follows
+		case restore.StartOffset <= m.end+1: // only the marker follows
 			delete(beyond, partition)
 		}
 	}
 	written, err := p.listOffsets(slices.Collect(maps.Keys(beyond)), max(since.UnixMilli(), 0))
 	for partition, first := range written {
-		if first.Offset >= 0 && first.Offset < beyond[partition].Offset {
+		if first.EndOffset >= 0 && first.EndOffset < beyond[partition].StartOffset {
 			return true, nil
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/epochs"
 )
 
 // Full segments are uploaded at once, and a position reaches the bucket only with the next periodic checkpoint.
@@ -54,7 +54,7 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t"}
 	for m, want := range map[mark]bool{{end: 1}: true, {end: 9}: false, {end: 1, epoch: 1000}: false} {
 		p.marks = marks{0: m}
-		if got, err := p.hasUncounted(map[int32]records.EpochStart{0: {Epoch: 1000, Offset: 10}}, time.Time{}); got != want || err != nil {
+		if got, err := p.hasUncounted(map[int32]epochs.Start{0: {Epoch: 1000, StartOffset: 10}}, time.Time{}); got != want || err != nil {
 			t.Errorf("uncounted records after the mark %+v: %v, %v", m, got, err)
 		}
 	}

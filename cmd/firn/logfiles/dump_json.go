@@ -56,7 +56,7 @@ func dumpedLine(item fmt.Stringer) dumpedItem {
 		return dumpedItem{"producer", dumpedProducer{ProducerID: item.ProducerID, ProducerEpoch: item.ProducerEpoch,
 			LastSequence: item.LastSequence, LastOffset: item.LastOffset, OffsetDelta: item.OffsetDelta,
 			Timestamp: item.Timestamp, CoordinatorEpoch: item.CoordinatorEpoch, TxnFirstOffset: item.TxnFirstOffset}}
-	case storage.EpochEntry:
+	case storage.DumpedEpoch:
 		return dumpedItem{"epoch", dumpedEpoch{Epoch: int32(item.Epoch), StartOffset: item.StartOffset}}
 	}
 	return dumpedPart(item)
@@ -93,7 +93,7 @@ func dumpedPart(item fmt.Stringer) dumpedItem {
 func writeDumpSchema(w io.Writer) error {
 	for _, item := range []fmt.Stringer{
 		storage.DumpedFile{}, dumpedObject{}, storage.DumpedBatch{}, storage.DumpedRecord{}, storage.DumpedOffset{},
-		storage.DumpedTime{}, storage.SnapshotEntry{}, storage.EpochEntry{}, storage.AbortedTransaction{},
+		storage.DumpedTime{}, storage.SnapshotEntry{}, storage.DumpedEpoch{}, storage.AbortedTransaction{},
 		storage.DumpedMetadata{}, dumpedSealed{}, dumpedSegment{}, dumpedReference{}, dumpedCheckpoint{}, dumpedShardName{},
 		dumpedShard{}, dumpedTopic{}, dumpedPartition{}, dumpedGroup{}, dumpedCommit{},
 	} {
