@@ -21,11 +21,11 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Position is how far a metadata log goes. Of two logs the one with the higher term has more, and of two with the same
-// term the longer one: as in an election, it has all that the other knows to be committed.
+// Position is the end of a metadata log. Positions are ordered by term and then by index. As in an election, the log
+// with the higher position has every entry that the other knows to be committed.
 type Position struct{ Term, Index uint64 }
 
-// Compare is above 0 if the position is further than another one.
+// Compare returns a positive number if p is ahead of other, a negative one if it is behind, and otherwise 0.
 func (p Position) Compare(other Position) int {
 	return cmp.Or(cmp.Compare(p.Term, other.Term), cmp.Compare(p.Index, other.Index))
 }
@@ -64,8 +64,8 @@ const recoveringKey = "firn.recovering"
 // errRecovering says that a recovery was cut short.
 var errRecovering = errors.New("cluster recovery was interrupted: run `firn cluster recover --execute` again")
 
-// Recovery makes a stopped node the only voter of its cluster, which has lost the majority of its voters for good. What
-// its log has counts as committed. Nothing is written before Commit.
+// Recovery makes a stopped node the only voter of a cluster that has permanently lost the majority of its voters. Every
+// entry in the node's log counts as committed. Nothing is written before Commit.
 type Recovery struct {
 	// Note is kept while Commit runs. If that is interrupted, the next Recovery starts with it.
 	Note []byte
@@ -80,7 +80,7 @@ type Recovery struct {
 	index uint64 // of the next change
 }
 
-// OpenRecovery opens the metadata of a node that does not run.
+// OpenRecovery opens the metadata of a stopped node.
 func OpenRecovery(options Options) (*Recovery, error) {
 	options.recovering = true
 	s, err := Open(options)
@@ -168,13 +168,13 @@ func (r *Recovery) replay(entry *raft.Log) error {
 	return nil
 }
 
-// End is how far the log goes.
+// End returns the end of the metadata log.
 func (r *Recovery) End() Position { return r.end }
 
-// Image is the metadata as the log has it, with what was changed since.
+// Image returns the metadata at the end of the log, with the recovery's changes so far.
 func (r *Recovery) Image() *image.Image { return r.image }
 
-// Unfinished reports whether an earlier recovery was cut short: the node cannot start before there is a whole one.
+// Unfinished reports whether an earlier recovery was interrupted. The node cannot start until one has completed.
 func (r *Recovery) Unfinished() bool { return r.unfinished }
 
 // change makes one change of the state, which no log has: the others get a snapshot.
@@ -199,9 +199,8 @@ func (r *Recovery) Apply(cmd command.Command) error {
 	})
 }
 
-// Commit makes this node the only voter, at an address where others reach it. The voters that the metadata asks for
-// stay: new nodes with their ids get their votes. Where it is cut short, a recovery must begin again before the node
-// can start.
+// Commit makes this node the only voter, reachable at address. The metadata keeps its configured voters, so new nodes
+// with their ids become voters. If Commit is interrupted, the recovery must be repeated before the node can start.
 func (r *Recovery) Commit(address string) error {
 	own := command.Voter{ID: r.store.options.NodeID, Address: address}
 	for _, make := range []func(*transition) error{

@@ -103,8 +103,8 @@ func (r *Recovery) changePartition(tp kafka.TopicIDPartition, make func(*transit
 	return r.change(func(t *transition) error { return make(t, partition) })
 }
 
-// SetHistory replaces what the metadata says of a partition in the bucket. Uploads that were reserved are forgotten:
-// some of them may be part of the log now. The others stay in the bucket until that is compared with the metadata.
+// SetHistory replaces a partition's tier state and manifest. It drops the upload reservations, because some of those
+// objects may now be part of the log. The others stay in the bucket until it is compared with the metadata.
 func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition,
 	endEpoch kafka.LeaderEpoch,
 ) error {

@@ -186,8 +186,8 @@ func (s *Store) AwaitWatchers(ctx context.Context) error {
 	return w.await(ctx, s.stopping, func() bool { return w.delivered.Load() >= published })
 }
 
-// Latest is the metadata with every command that this node has applied. It is ahead of Image while a watcher is busy,
-// so the broker may not serve yet what it says.
+// Latest returns the metadata with every command that this node has applied. It is ahead of Image while a watcher is
+// busy, so the broker may not have acted on it yet.
 func (s *Store) Latest() *image.Image { return s.watchers.latest.Load() }
 
 // ControllerView is the store as the controller uses it. Nothing in it waits for the watchers: the controller must
@@ -197,6 +197,6 @@ type ControllerView struct{ *Store }
 // Image is Store.Latest.
 func (v ControllerView) Image() *image.Image { return v.Latest() }
 
-// Watch has tell called with the latest image (Delta.Reset), and then with each change before any proposer hears of it.
-// tell must not block.
+// Watch registers tell, which is called with the latest image (Delta.Reset) and then for each change, before its
+// proposer gets the result. tell must not block.
 func (v ControllerView) Watch(tell func(*image.Image, image.Delta)) { v.watchers.addPrompt(tell) }

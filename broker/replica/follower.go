@@ -14,9 +14,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// NextFetch is what a follower asks its leader for.
+// NextFetch is one partition of a follower's next Fetch request.
 type NextFetch struct {
-	Leader kafka.BrokerID // kafka.NoBroker: there is nobody to follow
+	Leader kafka.BrokerID // kafka.NoBroker if there is no leader to fetch from
 	Epoch  kafka.LeaderEpoch
 	// Offset is the end of the follower's log, and LastEpoch that of the record before it; −1 where there is none.
 	Offset         int64
@@ -24,30 +24,30 @@ type NextFetch struct {
 	LogStartOffset int64
 	LocalStart     LocalStart
 	Cleaned        int64 // how far the log of a compacted partition is cleaned
-	// Throttled says that the replica shares the broker's limit with others, and Wait how long it has to rest first.
+	// Throttled is set if the broker's replication quota applies to the replica. Wait is the delay before it may fetch.
 	Throttled bool
 	Wait      time.Duration
 }
 
-// Fetched is what the leader has answered.
+// Fetched is one partition of the leader's Fetch response.
 type Fetched struct {
-	// Err is a kafka.Errno. LogStartOffset is then the begin of the leader's local log, if the error is about offsets.
+	// Err is a kafka.Errno. With an offset error, LogStartOffset is the leader's local log start offset.
 	Err            error
 	Records        []byte
 	HighWatermark  int64
 	LogStartOffset int64
-	Cleaned        int64 // how far all other replicas are
+	Cleaned        int64 // the lowest cleaned offset of the other replicas
 	// Epochs say where leader epochs start, if compaction may have removed their first records.
 	Epochs epochs.History
-	// Diverging is set instead of records where the leader's log is another than the follower's: the newest epoch that
-	// both may have, and where it ends in the leader's.
+	// Diverging replaces the records if the follower's log diverges from the leader's. It is the latest epoch that both
+	// may share, with its end offset on the leader.
 	Diverging *epochs.End
 	// LastStableOffset shows whether the leader knows a transaction that is open here.
 	LastStableOffset int64
 }
 
-// NextFetch is what the partition wants from its leader. Under group commit it first waits for the disk, as the leader
-// takes what is asked for as the proof that everything before it is safe.
+// NextFetch returns what to fetch from the leader. Under group commit it first flushes the log, because the leader
+// takes the fetch offset as proof that all earlier records are durable.
 func (p *Partition) NextFetch() (NextFetch, error) {
 	p.nextFetch <- struct{}{}
 	defer func() { <-p.nextFetch }()
@@ -84,8 +84,8 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 	return next, nil
 }
 
-// TakeFetched takes what the leader of an epoch has answered to NextFetch. The records are written, and not kept. After
-// an error the partition rests for a while.
+// TakeFetched applies the response of an epoch's leader to NextFetch. It appends the records and does not retain their
+// buffer. After an error, the caller backs off.
 func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, answer Fetched) error {
 	log, err := p.usableLog()
 	if err != nil {
@@ -249,11 +249,11 @@ func (p *Partition) noteLeader(previous, next *leadership) {
 	}
 }
 
-// LeadersChanged has a token when TakeChanged has something.
+// LeadersChanged returns a channel that is signalled when TakeChanged has partitions to return.
 func (m *Manager) LeadersChanged() <-chan struct{} { return m.led.signal }
 
-// TakeChanged are the partitions that have another leader, epoch or log than when they were taken last, or are cleaned
-// further, each at least once. Those that this broker has always led are not among them.
+// TakeChanged returns the partitions whose leader, leader epoch, log or cleaned offset has changed since the last call,
+// possibly with duplicates. It omits those that this broker has always led.
 func (m *Manager) TakeChanged() []*Partition {
 	m.led.mu.Lock()
 	changed := m.led.changed

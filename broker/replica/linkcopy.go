@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// CopiesChanged has a token when TakeCopies has something.
+// CopiesChanged returns a channel that is signalled when TakeCopies has partitions to return.
 func (m *Manager) CopiesChanged() <-chan struct{} { return m.copies.signal }
 
 // TakeCopies returns the partitions whose Copy may have changed since they were last taken.

@@ -29,7 +29,7 @@ type OffsetQuery struct {
 	Timestamp          int64
 	CurrentLeaderEpoch kafka.LeaderEpoch
 	Isolation          Isolation
-	// Debugging has any replica answer, of all that its log has: committed or not.
+	// Debugging lets any replica respond, and includes uncommitted records.
 	Debugging bool
 }
 
@@ -47,8 +47,8 @@ func SearchesRecords(timestamp int64) bool { return timestamp >= 0 || timestamp 
 // ShowsRemote reports whether clients see records that only the object store has.
 func (p *Partition) ShowsRemote() bool { return p.log != nil && showsRemote(p.log) }
 
-// FindOffset answers one partition of ListOffsets. Look-ups by time may have to ask the object store: they block until
-// ctx is done, so they belong into the waiting phase of a request.
+// FindOffset handles one partition of ListOffsets. A lookup by timestamp may block on the object store until ctx ends,
+// so call it in the waiting phase of a request.
 func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.TimestampOffset, error) {
 	if query.Debugging {
 		log, state, err := p.holding(query.CurrentLeaderEpoch)
@@ -178,8 +178,8 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 	return best, nil
 }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch (KIP-101, KIP-279): the largest epoch at or below the one asked for,
-// and where it ended.
+// EndOffsetForEpoch handles OffsetForLeaderEpoch (KIP-101, KIP-279). It returns the largest epoch at or below the
+// requested one, with its end offset.
 func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.End, error) {
 	log, err := p.leaderLog(current)
 	if err == nil && p.mayBeOvertaken(log, unknownOffset, epoch) {
@@ -203,8 +203,8 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.
 	return end, nil
 }
 
-// Behind reports whether something was appended that readers do not see yet, and that only this broker's disk holds up.
-// A client reads its own writes then: an answer about "latest" waits until AwaitTarget is committed.
+// Behind reports whether appended records are uncommitted only because this broker has not flushed them. A request for
+// the latest offset then waits until AwaitTarget is committed, so that a client reads its own writes.
 func (p *Partition) Behind() bool {
 	return p.log != nil && p.log.HighWatermark() < p.log.EndOffset() && p.commitsAlone()
 }
@@ -215,12 +215,12 @@ func (p *Partition) commitsAlone() bool {
 	return state.isr == 1 && state.minimum <= 1
 }
 
-// Await is the wait for what lies below an offset of the log as it is.
+// Await returns the CommitItem for the records below an offset, in the current leader epoch.
 func (p *Partition) Await(offset int64) CommitItem {
 	return CommitItem{Partition: p, Offset: offset, LeaderEpoch: p.LeaderEpoch()}
 }
 
-// AwaitTarget is the log end offset: what was appended until now lies below it.
+// AwaitTarget returns the log end offset, which covers all appends so far.
 func (p *Partition) AwaitTarget() int64 {
 	if p.log == nil {
 		return 0
@@ -228,8 +228,8 @@ func (p *Partition) AwaitTarget() int64 {
 	return p.log.EndOffset()
 }
 
-// DeleteRecords moves the log start offset to offset, or to the high watermark for −1, and returns the new one. It
-// may ask the metastore, so it belongs into the waiting phase of a request.
+// DeleteRecords advances the log start offset to offset, or to the high watermark for −1, and returns the new one. It
+// may block on the metastore, so call it in the waiting phase of a request.
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, error) {
 	log, err := p.leaderLog(kafka.NoLeaderEpoch)
 	if err != nil {

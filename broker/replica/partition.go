@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Isolation tells which records a reader may see (KIP-98).
+// Isolation is a consumer's isolation level (KIP-98).
 type Isolation int8
 
 // The isolation levels, by their values on the wire.
@@ -99,7 +99,7 @@ type leadership struct {
 // TopicPartition is the partition's name.
 func (p *Partition) TopicPartition() kafka.TopicPartition { return p.topicPartition }
 
-// ID is the partition by its topic's id.
+// ID returns the topic id and partition number.
 func (p *Partition) ID() kafka.TopicIDPartition { return p.id }
 
 // Config returns the topic's settings, resolved.
@@ -128,7 +128,8 @@ func (p *Partition) usableLog() (*storage.Log, error) {
 	return log, err
 }
 
-// CheckLeader reports whether this broker leads the partition, and whether the client believes in the same epoch.
+// CheckLeader returns an error unless this broker leads the partition in the requested epoch. kafka.NoLeaderEpoch
+// matches any epoch.
 func (p *Partition) CheckLeader(requested kafka.LeaderEpoch) error {
 	_, err := p.leaderLog(requested)
 	return err

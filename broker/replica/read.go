@@ -14,7 +14,7 @@ import (
 
 // FetchPartition is one partition of a Fetch request.
 type FetchPartition struct {
-	// Partition is nil when the request named one that is not here; Err then says what to answer.
+	// Partition is nil if this broker does not have the partition. Err is then the error for the response.
 	Partition *Partition
 	Err       error
 
@@ -23,7 +23,7 @@ type FetchPartition struct {
 	CurrentLeaderEpoch kafka.LeaderEpoch
 	// LastFetchedEpoch lets a follower (or a careful consumer) learn that its log has diverged; −1 if unknown.
 	LastFetchedEpoch kafka.LeaderEpoch
-	// Cleaned is how far the follower's log is cleaned.
+	// Cleaned is the offset up to which the follower's log is compacted.
 	Cleaned int64
 	// LogStartOffset is where the follower's log begins.
 	LogStartOffset int64
@@ -35,8 +35,8 @@ type FetchPartition struct {
 	told         int64  // the high watermark of its last answer
 }
 
-// FetchResult is the answer for one partition. The offsets are filled whenever the partition could be read, with or
-// without records (FE-01); an error leaves them at −1, as Kafka does.
+// FetchResult is one partition of a Fetch response. The offsets are set whenever the partition could be read, with or
+// without records (FE-01). An error leaves them at −1, as in Kafka.
 type FetchResult struct {
 	Err              error
 	HighWatermark    int64
@@ -46,9 +46,9 @@ type FetchResult struct {
 	Cleaned int64
 	// Epochs tell a follower where the leader epochs of the records start.
 	Epochs epochs.History
-	// AtEnd says that the reader has all it may have.
+	// AtEnd is set if the reader has reached the end of what it may read.
 	AtEnd bool
-	// Referral, if there is one, has the consumer ask ReadReplica.
+	// Referral, if set, redirects the consumer to ReadReplica.
 	Referral    Referral
 	ReadReplica kafka.BrokerID
 	// Diverging is set instead of records when the reader's log and ours disagree (KIP-595).
@@ -58,13 +58,13 @@ type FetchResult struct {
 	Region vfs.Region
 	Data   []byte
 	Hold   Hold
-	// Heavy is set where the records are history to the reader: they are sent within this budget.
+	// Heavy is set for a catch-up read, whose records are sent within this budget.
 	Heavy *heavy.Budget
-	// Aborted are, for readers of committed records, the transactions to leave out of them, by their first offsets.
+	// Aborted are the aborted transactions that a read_committed consumer must skip, ordered by first offset.
 	Aborted []storage.AbortedTransaction
 }
 
-// Hold gives back what records from the object store lie in; nil where there is nothing to give back.
+// Hold releases the buffer or file that backs records from the object store. It is nil if there is none.
 type Hold func()
 
 // Release calls the function. It is called exactly once.
@@ -77,7 +77,7 @@ func (h Hold) Release() {
 // Size is the number of bytes of records.
 func (r *FetchResult) Size() int { return int(r.Region.Size()) + len(r.Data) }
 
-// Release gives back what the records lie in. It is called exactly once.
+// Release releases the buffer or file that backs the records. Call it exactly once.
 func (r *FetchResult) Release() {
 	if r.Region.File() != nil {
 		r.Region.Release()

@@ -11,33 +11,33 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// NewLog is a log that shall be there.
+// NewLog describes a log to create.
 type NewLog struct {
 	TopicPartition kafka.TopicPartition
 	TopicID        kafka.TopicID
 	Config         Config
 	// Directory is the id of the log directory; zero takes the one with the fewest logs.
 	Directory kafka.UUID
-	// Replaceable says that other replicas have all that was committed: a damaged log is given up, and begins anew.
+	// Replaceable is set if other replicas have every committed record. A corrupt log is then replaced with an empty one.
 	Replaceable bool
-	// LastCopy says that they may not, because of an unclean election: the damaged log is kept as lost records.
+	// LastCopy is set if they may not, because of an unclean election. The corrupt log is then kept as lost records.
 	LastCopy bool
-	// Copied says that the log gets its records from another replica. If it was in another directory, it begins empty,
-	// and not behind what it had there.
+	// Copied is set if the log fetches its records from another replica. If it was in another log directory, it starts
+	// empty instead of continuing at its former end offset.
 	Copied bool
-	// Restored says what comes before the log, which the bucket has and this broker never had; nil: nothing.
+	// Restored describes the preceding records, which are in the bucket and were never on this broker. It may be nil.
 	Restored *RestoredLog
 }
 
-// RestoredLog is what a log goes on from whose records so far are all in the bucket.
+// RestoredLog is the initial state of a log whose records are all in the bucket.
 type RestoredLog struct {
 	Remote RemoteRange
 	Epochs epochs.History // of what is remote
-	// Producers are those at the end of it, in the format of Kafka's .snapshot files; nil: none are known.
+	// Producers is the producer state at the remote end offset, in Kafka's .snapshot format, or nil if it is unknown.
 	Producers []byte
 }
 
-// CreatedLog is what became of it: a log, or why there is none.
+// CreatedLog is the result of creating a log.
 type CreatedLog struct {
 	Log *Log
 	Err error
@@ -46,7 +46,7 @@ type CreatedLog struct {
 // createWorkers is how many logs are made at once. Each waits for the disk, and those who wait together wait once.
 const createWorkers = 16
 
-// CreateAll is Create for many logs, side by side. The results are in the order of the wishes.
+// CreateAll creates several logs concurrently, like Create. The results are in the order of wanted.
 func (m *Manager) CreateAll(wanted []NewLog) []CreatedLog {
 	created := make([]CreatedLog, len(wanted))
 	var group errgroup.Group
@@ -90,11 +90,11 @@ func (l *Log) takeParentUnsynced() bool {
 	return unsynced
 }
 
-// Create makes the log of a new partition in the directory of the given id, or in the one with the fewest logs if that
-// is zero; or it returns the log that exists. A directory that is not here, or not the one in which the log lies, is an
-// error: a partition is never begun anew elsewhere. If the state database remembers flushed records of it, the folder
-// has been lost, and a new one would hide that. The first flush makes the folder durable together with the first
-// records.
+// Create returns a partition's log, creating it if necessary in the log directory with the given id or, for zero, in
+// the one with the fewest logs. The first flush makes the new partition directory durable, with the first records.
+//
+// A partition is never silently recreated. Create fails if the log directory is unknown or the log is in another one.
+// It also fails if the state database shows flushed records of a missing log, because a new log would hide their loss.
 func (m *Manager) Create(tp kafka.TopicPartition, id kafka.TopicID, config Config, directory kafka.UUID) (*Log, error) {
 	return m.createLog(NewLog{TopicPartition: tp, TopicID: id, Config: config, Directory: directory})
 }

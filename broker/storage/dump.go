@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// DumpOptions say how much of a file is printed.
+// DumpOptions select how much of a file is printed.
 type DumpOptions struct {
 	Records bool // each record of a batch, too
 }
@@ -26,7 +26,7 @@ type DumpedFile struct {
 // String prints the name as a heading.
 func (f DumpedFile) String() string { return "File: " + f.File }
 
-// DumpedBatch is the header of one batch, and what its checks say.
+// DumpedBatch is a batch header with the result of its validation.
 type DumpedBatch struct {
 	Position        int64  `json:"position"`
 	BaseOffset      int64  `json:"baseOffset"`
@@ -45,8 +45,8 @@ type DumpedBatch struct {
 	Size            int    `json:"size"`
 	Codec           string `json:"compression"`
 	CRC             uint32 `json:"crc"`
-	Valid           bool   `json:"isValid"` // the checksum fits
-	// Marker is what a control batch says that ends a transaction.
+	Valid           bool   `json:"isValid"` // the checksum matches
+	// Marker is set for a control batch that ends a transaction.
 	Marker *DumpedMarker `json:"endTxnMarker,omitempty"`
 }
 
@@ -143,9 +143,9 @@ type DumpedMetadata struct {
 // String prints the topic id.
 func (m DumpedMetadata) String() string { return "topic_id: " + m.TopicID }
 
-// Dump visits what is in a file of a log, or in all files of a partition's folder: a DumpedFile for each file, then
-// its items, each of which prints as one line and encodes as JSON. It reads files that nobody has open for writing, or
-// that are being written: what is not whole yet ends the file with a *CorruptError.
+// Dump visits the contents of a log file, or of all files in a partition directory: a DumpedFile for each file, and
+// then its items. Each item prints as one line and encodes as JSON. A file may be written concurrently; an incomplete
+// tail ends it with a *CorruptError.
 func Dump(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.Stringer) error) error {
 	info, err := fsys.Stat(name)
 	if err != nil {

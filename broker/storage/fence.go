@@ -10,11 +10,11 @@ import (
 // A broker hears of another leader later than that leader begins. Whatever changes a log therefore names the leader
 // epoch in whose name it does so, and is refused if another has begun: check and change are one step.
 
-// Lead opens a leadership: the epoch begins at the log end, and from here on only Append under exactly this epoch
-// writes. The epoch is written to disk with the first record under it. An epoch that is over changes nothing.
+// Lead makes the log the leader's. The epoch starts at the log end offset, and only Append with exactly this epoch can
+// write. The epoch is persisted with its first record. A stale epoch is ignored.
 //
-// A log that ends below what the bucket has does not lead, as one offset would have two records: it begins at the
-// remote end first (StartAs).
+// A log that ends below the remote end offset rejects appends, because they would reuse offsets. StartAs must first
+// restart it at the remote end offset.
 func (l *Log) Lead(epoch kafka.LeaderEpoch) {
 	l.ruling <- struct{}{}
 	defer func() { <-l.ruling }()
@@ -44,8 +44,8 @@ func (l *Log) beginEpoch() {
 	}
 }
 
-// Follow ends a leadership. Append is refused with NOT_LEADER_OR_FOLLOWER, and only AppendFetched, TruncateAs and
-// StartAs in the name of exactly this epoch change the log. An epoch that is over changes nothing.
+// Follow makes the log a follower's. Append then fails with NOT_LEADER_OR_FOLLOWER, and only AppendFetched, TruncateAs
+// and StartAs with exactly this epoch can change the log. A stale epoch is ignored.
 func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 	l.ruling <- struct{}{}
 	defer func() { <-l.ruling }()

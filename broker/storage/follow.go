@@ -8,13 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AppendFetched appends batches as the leader of the epoch has sent them: bytes, offsets and leader epochs verbatim.
-// Whole batches only; a torn last one is left out. It learns epochs and producers from them.
+// AppendFetched appends batches from the leader of an epoch, with their bytes, offsets and leader epochs unchanged, and
+// updates the leader epochs and producer state. It ignores an incomplete last batch.
 //
-// Offsets may be missing between batches, where the leader's log was compacted. A batch that is damaged, or does not
-// continue the log, is refused with CORRUPT_MESSAGE and its offset, once those before it are appended. Where the disk
-// is nearly full nothing is appended, and the error is ErrNoSpace: the replica keeps what it has and falls behind, so
-// that it leaves the ISR, and goes on when there is room. end is the log end in any case.
+// Offsets may have gaps where the leader's log was compacted. A batch that is corrupt or out of order fails with
+// CORRUPT_MESSAGE and its offset, after the preceding ones are appended. If the disk is nearly full, nothing is
+// appended and the error is ErrNoSpace: the replica keeps its records, drops out of the ISR, and resumes when there is
+// space. end is always the log end offset.
 func (l *Log) AppendFetched(epoch kafka.LeaderEpoch, records []byte) (end int64, err error) {
 	if baseOffset, found := l.firstBeginsEarlier(records); found {
 		if err := l.StartAs(epoch, baseOffset); err != nil {

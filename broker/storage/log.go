@@ -104,7 +104,7 @@ type pendingState struct {
 // TopicPartition is the partition whose log this is.
 func (l *Log) TopicPartition() kafka.TopicPartition { return l.topicPartition }
 
-// TopicID is the topic's incarnation.
+// TopicID returns the id of the log's topic.
 func (l *Log) TopicID() kafka.TopicID { return l.id }
 
 // Dir is the log directory that holds the log.
@@ -125,14 +125,14 @@ func (l *Log) EndOffset() int64 { return l.endOffset.Load() }
 // HighWatermark is the offset below which consumers read.
 func (l *Log) HighWatermark() int64 { return l.highWatermark.Load() }
 
-// LastStableOffset is the offset below which readers of committed data read. It is not below the log start, which may
-// have moved into a transaction that is open.
+// LastStableOffset returns the offset below which read_committed consumers read. It is at least the log start offset,
+// which may have advanced into an open transaction.
 func (l *Log) LastStableOffset() int64 {
 	start := l.logStart.Load()
 	return max(start, min(l.highWatermark.Load(), l.stableBound.Load()))
 }
 
-// FlushedOffset is the offset below which everything would survive a power cut.
+// FlushedOffset returns the offset below which all records survive a power loss.
 func (l *Log) FlushedOffset() int64 { return l.flushedOffset.Load() }
 
 // Size is the number of bytes in the local segments.
@@ -141,7 +141,7 @@ func (l *Log) Size() int64 { return l.size.Load() }
 // Policy is the log's flush policy.
 func (l *Log) Policy() FlushPolicy { return FlushPolicy(l.policy.Load()) }
 
-// SetPolicy changes the flush policy: a partition's ISR has become one, or more than one.
+// SetPolicy changes the flush policy, such as when the partition's ISR shrinks or expands.
 func (l *Log) SetPolicy(policy FlushPolicy) {
 	l.policy.Store(int32(policy))
 	if policy == FlushGroup {
@@ -156,10 +156,10 @@ func (l *Log) SetConfig(config Config) {
 	l.config = config.withDefaults()
 }
 
-// OnFlush names the one observer of the flushed offset. It is called without locks after each move.
+// OnFlush sets the only callback for the flushed offset. It is called after each advance, with no locks held.
 func (l *Log) OnFlush(fn func(flushedOffset int64)) { l.onFlush.Store(&fn) }
 
-// Err is why the log is offline, with the code KAFKA_STORAGE_ERROR; nil while it serves.
+// Err returns why the log is offline, with the code KAFKA_STORAGE_ERROR, or nil if it is online.
 func (l *Log) Err() error {
 	if offline := l.offline.Load(); offline != nil {
 		return offline.err
@@ -234,7 +234,8 @@ func (l *Log) EpochAt(offset int64) kafka.LeaderEpoch {
 	return l.epochs.entries.At(offset)
 }
 
-// Epochs is the lineage from the log start offset on, remote part included. It must not be changed.
+// Epochs returns the leader epochs from the log start offset on, including remote ones. The caller must not modify
+// them.
 func (l *Log) Epochs() epochs.History {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// TimestampOffset is a record that a look-up by time has found.
+// TimestampOffset is the result of a lookup by timestamp.
 type TimestampOffset struct {
 	Offset    int64
 	Timestamp int64

@@ -82,13 +82,14 @@ const (
 	lastRecallWait  = time.Minute
 )
 
-// Recall reads from the bucket what a log has to know of the records before an offset at which it begins anew.
+// Recall reads the leader epochs and producer state from the bucket, for a log that restarts at endOffset.
 type Recall func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error)
 
 // ErrRemoteDamaged is the error of a Recall that a retry will not help: an object is corrupt or missing.
 var ErrRemoteDamaged = errors.New("the remote log is corrupt")
 
-// RunRecalls has logs that have lost what came before them told by the bucket, until ctx ends. It begins after Load.
+// RunRecalls restores leader epochs and producer state from the bucket to the logs that lack them, until ctx ends. Call
+// it after Load.
 func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 	backoff := retry.Backoff{Min: firstRecallWait, Max: lastRecallWait}
 	for {

@@ -20,7 +20,7 @@ type Image struct {
 	Brokers        []*Broker      // by id
 	NextProducerID int64
 	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time
-	Voters         []Voter // that ought to vote on the metadata, by id; none: a node that has always been alone
+	Voters         []Voter // configured voters, by id; empty if the cluster has always been a single node
 
 	Erasures []*Erasure // those that are running and the latest that are done, oldest first
 
@@ -46,7 +46,7 @@ type Endpoint struct {
 	Protocol string
 }
 
-// Voter is a node that ought to vote on the metadata.
+// Voter is a node that is configured to vote in the metadata quorum.
 type Voter struct {
 	ID      kafka.BrokerID
 	Address string // host:port of its controller listener
@@ -59,29 +59,29 @@ type Broker struct {
 	Incarnation kafka.UUID
 	Rack        *string
 	Listeners   []Endpoint
-	Directories []kafka.UUID // those that serve
+	Directories []kafka.UUID // those that are online
 	Features    []FeatureRange
-	Fenced      bool // leads nothing, and clients do not hear of it
-	Stopping    bool // is about to stop in order, and gets nothing new to lead
-	// Boot is the run of the operating system in which the broker was registered; zero if it has not said. What was
-	// written by then is still there as long as it runs.
+	Fenced      bool // leads no partition, and is not advertised to clients
+	Stopping    bool // is in controlled shutdown, and gets no new leaderships
+	// Boot is the operating system's boot id when the broker registered, or zero if it reported none. Unflushed writes
+	// survive as long as the boot id stays the same.
 	Boot  kafka.UUID
 	Flush Flush
 	// Sickness is set by the controller, and ends with the registration.
 	Sickness Sickness
 }
 
-// Flush says when a broker's log waits for the disk; see command.Flush.
+// Flush is a broker's flush policy; see command.Flush.
 type Flush uint8
 
-// FeatureRange is a feature with the levels that a broker knows.
+// FeatureRange is the range of levels of a feature that a broker supports.
 type FeatureRange struct {
 	Name     string
 	Min, Max int16
 }
 
-// Serves reports whether the broker has a log directory that works. A partition that was given none, as its broker had
-// said nothing of directories, counts as being in one that does.
+// Serves reports whether a log directory of the broker is online. A zero id counts as online, and so does any directory
+// of a broker that has reported none.
 func (b *Broker) Serves(directory kafka.UUID) bool {
 	return directory.IsZero() || len(b.Directories) == 0 || slices.Contains(b.Directories, directory)
 }
@@ -93,10 +93,10 @@ type Topic struct {
 	Internal   bool
 	Configs    map[string]string // only what was set for this topic
 	Partitions []*Partition
-	// Origins are the clusters that have ever written objects of the topic, this one at the end: a restored topic goes on
-	// with the objects of its predecessors. Empty means just this cluster.
+	// Origins are the clusters that have written objects of the topic, with this one last: a restored topic keeps using
+	// the objects of its predecessors. Empty means only this cluster.
 	Origins []kafka.UUID
-	// ReplicationFactor is how many replicas each partition ought to have; see WantedReplicas. 0 is as many as it has.
+	// ReplicationFactor is the target replica count of each partition; see WantedReplicas. 0 means the current count.
 	ReplicationFactor int16
 	// FirstEpoch is the leader epoch in which the topic came back after its last deletion, or 0. FormerNames are the
 	// names that it had before it came back under another. A local log from before is outdated.
@@ -109,8 +109,8 @@ type Topic struct {
 	Link *TopicLink
 }
 
-// WantedReplicas is how many replicas each partition ought to have. It has fewer where there were too few brokers when
-// it was made.
+// WantedReplicas returns the target replica count of each partition. A partition has fewer replicas if there were too
+// few brokers when it was created.
 func (t *Topic) WantedReplicas() int {
 	if len(t.Partitions) > 0 {
 		return max(int(t.ReplicationFactor), len(t.Partitions[0].Target())) // a move may have given it more
@@ -118,15 +118,15 @@ func (t *Topic) WantedReplicas() int {
 	return int(t.ReplicationFactor)
 }
 
-// Origin is that of the topic's TopicInfo.
+// Origin is shorthand for TopicInfo.Origin.
 func (t *Topic) Origin() int { return t.TopicInfo().Origin() }
 
-// OriginID is that of the topic's TopicInfo.
+// OriginID is shorthand for TopicInfo.OriginID.
 func (t *Topic) OriginID(own kafka.UUID, origin int) kafka.UUID {
 	return t.TopicInfo().OriginID(own, origin)
 }
 
-// Partition is where a partition's replicas are and who leads them.
+// Partition is a partition's replica assignment, leader and ISR.
 type Partition struct {
 	Leader         kafka.BrokerID // kafka.NoBroker if there is none
 	Epoch          kafka.LeaderEpoch
@@ -136,21 +136,21 @@ type Partition struct {
 	ISR            []kafka.BrokerID
 	Tier           *TierState // nil until tiering begins
 
-	// MinISR is how many replicas must be in sync for records to be committed, as the controller makes it of the settings;
-	// 0 if it has not got to that yet. See Minimum.
+	// MinISR is the ISR size that is required to commit records. The controller derives it from the settings, and it is 0
+	// until then. See Minimum.
 	MinISR int32
-	// Eligible replicas are not in sync, and lack nothing that is committed: they left while too few were in sync for
-	// anything to be committed (KIP-966).
+	// Eligible are the eligible leader replicas (KIP-966). They are not in the ISR but have every committed record,
+	// because they left while the ISR was too small to commit.
 	Eligible []kafka.BrokerID
-	// Witnesses were in sync or eligible when a leader was last heard from, at a change of the metadata with the index
-	// Unheard: one of them has everything that is committed. Empty if it is one of those that are in sync or eligible.
+	// Witnesses were in the ISR or eligible when a leader was last heard from, at the metadata index Unheard. One of them
+	// has every committed record. The list is empty if a current ISR member or eligible replica is known to have them.
 	Witnesses []kafka.BrokerID
 	Unheard   uint64
 	// Restarted are the witnesses that came back from an unclean shutdown with the same boot id. Their logs are complete
 	// unless a volume dropped unflushed writes. They are in the ISR or eligible only while there is no leader.
 	Restarted []kafka.BrokerID
-	// Adding replicas are on their way into the partition, and Removing ones leave it when those are in sync. One that a
-	// second move does not want any more may be both.
+	// Adding and Removing describe a reassignment: the Removing replicas leave once the Adding ones are in sync. A replica
+	// that one reassignment added and a second one drops can be in both.
 	Adding, Removing []kafka.BrokerID
 	// SourceEpochs are the leader epochs of an attached partition's records, as far as they are known.
 	SourceEpochs epochs.History
@@ -165,8 +165,8 @@ type Deletion struct {
 	Epoch  kafka.LeaderEpoch
 }
 
-// Minimum is how many replicas must be in sync for records to be committed. Until the controller has said so, that is
-// all of them, but for those that are just being added.
+// Minimum returns the ISR size that is required to commit records. Until the controller has set MinISR, that is the
+// number of replicas without those being added.
 func (p *Partition) Minimum() int {
 	if p.MinISR == 0 {
 		return len(p.Replicas) - len(p.Adding)
@@ -174,12 +174,12 @@ func (p *Partition) Minimum() int {
 	return int(p.MinISR)
 }
 
-// CountsOn reports whether a replica is taken to have everything that is committed, so that it may be elected.
+// CountsOn reports whether a replica is in the ISR or eligible, and so can be elected without losing committed records.
 func (p *Partition) CountsOn(broker kafka.BrokerID) bool {
 	return slices.Contains(p.ISR, broker) || slices.Contains(p.Eligible, broker)
 }
 
-// CanSpare reports whether a replica is one of several on which the partition counts.
+// CanSpare reports whether a replica is in the ISR or eligible, and is not the only such replica.
 func (p *Partition) CanSpare(broker kafka.BrokerID) bool {
 	return len(p.ISR)+len(p.Eligible) > 1 && p.CountsOn(broker)
 }
@@ -192,16 +192,16 @@ func (p *Partition) Directory(broker kafka.BrokerID) kafka.UUID {
 	return kafka.UUID{}
 }
 
-// TierState is what of a partition is remote: the range [Start, End). Start is also the log start offset,
-// but clients see ShownStart.
+// TierState describes the remote part of a partition, the offsets [Start, End). Start is also the log start offset, but
+// clients see ShownStart.
 type TierState struct {
 	Start       int64
 	End         int64
 	LeaderEpoch kafka.LeaderEpoch // of the last command that changed it
-	Version     int64             // grows with every change, but for those of Cleaned
+	Version     int64             // grows with every change, except to Cleaned
 	Bytes       int64             // of all remote objects that are part of the log
 	Segments    int64
-	Cleaned     Cleaned // zero as long as the cluster is at level 0, and until somebody has told
+	Cleaned     Cleaned // zero at feature level 0, and until progress is first reported
 	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at level 0 and after a restore,
 	// unless EndsInEpochZero is set: see HasEndEpoch.
 	EndEpoch        kafka.LeaderEpoch
@@ -223,10 +223,10 @@ func (t *TierState) LastEpoch() kafka.LeaderEpoch {
 	return t.EndEpoch
 }
 
-// Cleaned is how far the log cleaner has come with what is remote.
+// Cleaned is the log cleaner's progress in the remote segments.
 type Cleaned struct {
-	Offset int64 // the first one that no pass has looked at yet
-	// FirstDue, LastDue and Held say what a pass has left for later; see storage.Leftovers.
+	Offset int64 // the first dirty offset
+	// FirstDue, LastDue and Held describe the tombstones and markers that a later pass removes; see storage.Leftovers.
 	FirstDue, LastDue, Held int64
 }
 
@@ -244,7 +244,7 @@ func (i *Image) Broker(id kafka.BrokerID) (*Broker, bool) {
 	return i.Brokers[at], true
 }
 
-// Alive finds a broker that serves: one that is fenced is registered, and that is all.
+// Alive returns a broker if it is registered and not fenced.
 func (i *Image) Alive(id kafka.BrokerID) (*Broker, bool) {
 	broker, known := i.Broker(id)
 	if !known || broker.Fenced {
@@ -253,7 +253,7 @@ func (i *Image) Alive(id kafka.BrokerID) (*Broker, bool) {
 	return broker, true
 }
 
-// AliveBrokers are the brokers that serve, by id.
+// AliveBrokers returns the unfenced brokers, ordered by id.
 func (i *Image) AliveBrokers() []*Broker {
 	fenced := func(broker *Broker) bool { return broker.Fenced }
 	if !slices.ContainsFunc(i.Brokers, fenced) {
@@ -342,23 +342,23 @@ func (i *Image) PartitionByID(tp kafka.TopicIDPartition) (*Partition, bool) {
 	return topic.partition(tp.Partition)
 }
 
-// BrokerConfig gives the dynamic settings of one broker (its id as text) or, under "", the default of all brokers. The
-// map is nil if there are none, and must not be changed.
+// BrokerConfig returns the dynamic settings of one broker (name is its id in decimal) or, for "", the cluster-wide
+// defaults. The map is nil if there are none, and must not be modified.
 func (i *Image) BrokerConfig(name string) map[string]string { return i.brokerConfigs[name] }
 
-// BrokerConfigNames yields the names that have dynamic settings, in order. Those of StaticConfigName are left out.
+// BrokerConfigNames returns the sorted names that have dynamic settings, except those of StaticConfigName.
 func (i *Image) BrokerConfigNames() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.brokerConfigs)), isStaticConfigName)
 }
 
-// GroupConfig gives the settings of a group. The map is nil if there are none, and must not be changed.
+// GroupConfig returns the settings of a group. The map is nil if there are none, and must not be modified.
 func (i *Image) GroupConfig(group string) map[string]string { return i.groupConfigs[group] }
 
-// GroupConfigNames yields the groups that have settings of their own, in order; they need not exist.
+// GroupConfigNames returns the sorted names of the groups that have settings. The groups need not exist.
 func (i *Image) GroupConfigNames() []string { return slices.Sorted(maps.Keys(i.groupConfigs)) }
 
 // FeatureLevel is the finalized level of a feature, 0 if it has none.
 func (i *Image) FeatureLevel(name string) int16 { return i.features[name] }
 
-// Features yields the finalized features, in order.
+// Features returns the sorted names of the finalized features.
 func (i *Image) Features() []string { return slices.Sorted(maps.Keys(i.features)) }
