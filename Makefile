@@ -42,13 +42,15 @@ SOAK_INTERVAL ?= 1m
 SOAK_SEED ?= 0
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# The scenarios of one cluster in fake time.
+SCENARIOS := ./integration $(addprefix ./integration/,erasure recovery registry undo)
 # The packages whose tests need no other program, even with the tag integration.
-IN_PROCESS = $(shell $(GO) list ./... | grep -v /integration/)
+IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
 RACE_CI := ./node ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn ./metastore/raftlog
-# `make integration-long` has the rest. `make ci` runs a sample of ./integration, in which all parts work together.
-RACE_LONG := ./integration ./tiering ./cmd/firn/export ./cmd/firn/importer
+# `make integration-long` has the rest. `make ci` runs a sample of SCENARIOS, in which all parts work together.
+RACE_LONG := $(SCENARIOS) ./tiering ./cmd/firn/export ./cmd/firn/importer
 RACE_PARTS := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
 	./broker/api ./broker/group/... ./broker/share/... ./broker/storage ./broker/wire ./admin/... ./broker/auth/... \
 	./broker/quota ./internal/keystore ./compaction ./internal/heavy \
@@ -369,7 +371,7 @@ lint-when-idle:
 .PHONY: ci
 ci: ## run everything that CI runs after `make test`
 	$(MAKE) -j 2 race RACE="$(RACE_CI)" python iceberg node java console-tools
-	$(MAKE) race RACE=./integration TESTS="$(RACE_SAMPLE)"
+	$(MAKE) race RACE="$(SCENARIOS)" TESTS="$(RACE_SAMPLE)"
 	FIRN_CI=1 $(MAKE) simulate FOR=2m
 	FIRN_CI=1 $(MAKE) -j 2 lint-when-idle integration
 	FIRN_CI=1 $(MAKE) faults

@@ -360,6 +360,11 @@ var imports = []importRow{
 			"cmd/firn/httpapi",
 	},
 	{
+		packages: "integration/testbed",
+		may: ". node node/restore admin/... table/... cluster/registration broker/... metastore/... tiering/... " +
+			"integration/machine cmd/firn/export/worker",
+	},
+	{
 		packages: "integration/...",
 		may:      "firntest . node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
 		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker cmd/firn/importer " +
@@ -578,7 +583,9 @@ func parseSourceFiles(t *testing.T) []*sourceFile {
 	}
 	bubbles := map[string]bool{}
 	for _, file := range files {
-		if file.isTest && slices.Contains(file.imports(), "testing/synctest") {
+		if file.isTest && slices.ContainsFunc(file.imports(), func(imported string) bool {
+			return imported == "testing/synctest" || imported == modulePath+"/integration/testbed"
+		}) {
 			bubbles[file.folder] = true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -18,28 +19,28 @@ func TestOnlyTheFirstStartCreatesTheRootOfAFileBucket(t *testing.T) {
 			s.stop()
 			s.wrapBucket = func(objectstore.Bucket) objectstore.Bucket { return nil } // the node opens the URL
 			s.start()
-			s.createTopic("events", 1, tiered(nil))
+			s.CreateTopic("events", 1, testbed.Tiered(nil))
 			sent := s.produceTimed("events", 0, 500)
 			s.sink("events")
 			s.stop()
 
 			files := s.disks.Files
-			must(t, files.Rename("/mnt/bucket", "/mnt/unmounted"))
+			testbed.Must(t, files.Rename("/mnt/bucket", "/mnt/unmounted"))
 			if mountPoint {
-				must(t, files.MkdirAll("/mnt/bucket"))
+				testbed.Must(t, files.MkdirAll("/mnt/bucket"))
 			}
 			s.start()
 			sent = append(sent, s.produceTimed("events", 500, 500)...)
-			s.sleep(3 * time.Minute)
+			s.Sleep(3 * time.Minute)
 			if names, err := files.List("/mnt/bucket"); len(names) > 0 || errors.Is(err, fs.ErrNotExist) == mountPoint {
 				t.Fatalf("the bucket was created again: %v, %v", names, err)
 			}
 
-			must(t, files.RemoveAll("/mnt/bucket"))
-			must(t, files.Rename("/mnt/unmounted", "/mnt/bucket"))
-			s.sleep(10 * time.Minute)
+			testbed.Must(t, files.RemoveAll("/mnt/bucket"))
+			testbed.Must(t, files.Rename("/mnt/unmounted", "/mnt/bucket"))
+			s.Sleep(10 * time.Minute)
 			s.sink("events")
-			expectSame(t, s.readTo("events", 0, 0, 1000), sent)
+			testbed.ExpectSame(t, s.ReadTo("events", 0, 0, 1000), sent)
 		})
 	}
 }

@@ -18,6 +18,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/bulk"
@@ -25,38 +27,38 @@ import (
 
 // pinned asks for a pin.
 func (s *scenario) pinned(request view.PinRequest) (pin view.Pin) {
-	s.t.Helper()
-	body := try(json.Marshal(request)).orFail(s.t)
+	s.Helper()
+	body := testbed.Try(json.Marshal(request)).OrFail(s.T)
 	status, answer := s.send(http.MethodPost, view.PathPins+view.ReadsAllFormats, string(body))
 	if status != http.StatusOK {
-		s.t.Fatalf("pin %+v: %d %s", request, status, answer)
+		s.Fatalf("pin %+v: %d %s", request, status, answer)
 	}
-	must(s.t, json.Unmarshal([]byte(answer), &pin))
+	s.Must(json.Unmarshal([]byte(answer), &pin))
 	return pin
 }
 
 func (s *scenario) pins() []view.PinStatus {
-	s.t.Helper()
+	s.Helper()
 	var pins view.Pins
 	_, answer := s.get(view.PathPins)
-	must(s.t, json.Unmarshal([]byte(answer), &pins))
+	s.Must(json.Unmarshal([]byte(answer), &pins))
 	return pins.Pins
 }
 
 // snapshotOf is what a pin says.
 func (s *scenario) snapshotOf(pin view.Pin) *bulk.Snapshot {
-	s.t.Helper()
-	id := func(digits string) kafka.UUID { return kafka.UUID(try(hex.DecodeString(digits)).orFail(s.t)) }
+	s.Helper()
+	id := func(digits string) kafka.UUID { return kafka.UUID(testbed.Try(hex.DecodeString(digits)).OrFail(s.T)) }
 	snapshot := &bulk.Snapshot{
 		ClusterID: id(pin.ClusterID), Topic: pin.Topic, Pin: id(pin.ID),
-		TopicID: try(kafka.ParseUUID(pin.TopicID)).orFail(s.t),
+		TopicID: testbed.Try(kafka.ParseUUID(pin.TopicID)).OrFail(s.T),
 	}
 	for _, origin := range pin.Origins {
 		snapshot.Origins = append(snapshot.Origins, id(origin))
 	}
 	for _, p := range pin.Partitions {
 		snapshot.Partitions = append(snapshot.Partitions, bulk.Partition{
-			Partition: p.Partition, Start: p.Start, End: p.End, Items: try(command.ParseItems(p.Items)).orFail(s.t),
+			Partition: p.Partition, Start: p.Start, End: p.End, Items: testbed.Try(command.ParseItems(p.Items)).OrFail(s.T),
 		})
 	}
 	return snapshot
@@ -78,7 +80,7 @@ func printedRecords(records []*kgo.Record) (all []string) {
 
 // bulkRead reads a snapshot straight from the bucket.
 func (s *scenario) bulkRead(snapshot *bulk.Snapshot, committed bool) (all []string, err error) {
-	s.t.Helper()
+	s.Helper()
 	reader := bulk.NewReader(bulk.Options{Bucket: s.disks.Bucket, Snapshot: snapshot, ReadCommitted: committed})
 	err = bulk.Read(context.Background(), reader, snapshot.Ranges(), func(chunk *bulk.Chunk) (found []string, err error) {
 		var it record.Iterator
@@ -105,20 +107,20 @@ func (s *scenario) bulkRead(snapshot *bulk.Snapshot, committed bool) (all []stri
 
 // keepsAnHour are the settings of a topic whose history is gone after an hour.
 func keepsAnHour() map[string]string {
-	return tiered(map[string]string{"retention.ms": "3600000"})
+	return testbed.Tiered(map[string]string{"retention.ms": "3600000"})
 }
 
 // The pinned history is read from the bucket while the broker lives on: retention and collection leave it alone until
 // the pin is ended. Without a pin it is gone, and that is said.
 func TestAPinKeepsHistoryForABulkRead(t *testing.T) {
 	run(t, 90, nil, func(s *scenario) {
-		s.createTopic("events", 1, keepsAnHour())
-		client := s.client(kgo.DefaultProduceTopic("events"))
+		s.CreateTopic("events", 1, keepsAnHour())
+		client := s.Client(kgo.DefaultProduceTopic("events"))
 		for i := range 60 {
-			s.produce(client, numbered("events", 0, 10*i, 10, 200)...)
+			s.Produce(client, testbed.Numbered("events", 0, 10*i, 10, 200)...)
 		}
 		client.Close()
-		s.eventually("it is uploaded", func() bool {
+		eventually(s.Clients, "it is uploaded", func() bool {
 			return s.pinned(view.PinRequest{Topic: "events"}).Partitions[0].End > 500
 		})
 		for _, pin := range s.pins() {
@@ -132,15 +134,15 @@ func TestAPinKeepsHistoryForABulkRead(t *testing.T) {
 			t.Errorf("%+v", pin)
 		}
 		snapshot := s.snapshotOf(pin)
-		unpinned := try(bulk.FromBucket(s.context(), s.disks.Bucket, kafka.UUID{}, "events")).orFail(t)
-		s.sleep(3 * time.Hour)
-		if start := s.offsetAt("events", earliest); start < part.End {
+		unpinned := testbed.Try(bulk.FromBucket(s.Ctx(), s.disks.Bucket, kafka.UUID{}, "events")).OrFail(t)
+		s.Sleep(3 * time.Hour)
+		if start := s.offsetAt("events", testbed.Earliest); start < part.End {
 			t.Fatalf("the log still begins at offset %d", start)
 		}
 		if waits := s.garbage(http.MethodPost); waits.Pins == 0 {
 			t.Errorf("nothing waits for the pin: %+v", waits)
 		}
-		got := try(s.bulkRead(snapshot, false)).orFail(t)
+		got := testbed.Try(s.bulkRead(snapshot, false)).OrFail(t)
 		if diff := cmp.Diff(printedRecords(whole[55:part.End]), got); diff != "" {
 			t.Errorf("(-consumed +read from the bucket):\n%s", diff)
 		}
@@ -150,7 +152,7 @@ func TestAPinKeepsHistoryForABulkRead(t *testing.T) {
 			t.Errorf("the pins are %+v", shown)
 		}
 		s.end(pin.ID)
-		s.sleep(time.Minute)
+		s.Sleep(time.Minute)
 		var gone *bulk.GoneError
 		if _, err := s.bulkRead(snapshot, false); !errors.As(err, &gone) || gone.Next != 55 {
 			t.Errorf("after the end of the pin: %v", err)
@@ -163,25 +165,25 @@ func TestAPinKeepsHistoryForABulkRead(t *testing.T) {
 
 // end ends a pin.
 func (s *scenario) end(id string) {
-	s.t.Helper()
+	s.Helper()
 	if status, answer := s.ask(http.MethodDelete, view.PathPins+"/"+id); status != http.StatusOK {
-		s.t.Fatalf("end of pin %s: %d %s", id, status, answer)
+		s.Fatalf("end of pin %s: %d %s", id, status, answer)
 	}
 }
 
 // A lease ends by itself, can be extended, and survives a restart. It keeps a deleted topic, too.
 func TestAPinLastsAsLongAsItsLease(t *testing.T) {
 	run(t, 91, []string{"firn.tier.undo.ms=0"}, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 600)
 		s.sink("events")
 		short := s.pinned(view.PinRequest{Topic: "events", LeaseMs: 600_000})
 		pin := s.pinned(view.PinRequest{Topic: "events", LeaseMs: 3_600_000})
-		want := try(s.bulkRead(s.snapshotOf(pin), true)).orFail(t)
-		must(t, s.deleteTopics("events"))
-		s.crash(loseAllUnsynced)
+		want := testbed.Try(s.bulkRead(s.snapshotOf(pin), true)).OrFail(t)
+		testbed.Must(t, s.deleteTopics("events"))
+		s.crash(machine.LoseAllUnsynced)
 		s.revive()
-		s.sleep(50 * time.Minute)
+		s.Sleep(50 * time.Minute)
 		if pins := s.pins(); len(pins) != 1 || pins[0].ID != pin.ID || pins[0].Topic != "" {
 			t.Errorf("the pins are %+v, %s has lapsed", pins, short.ID)
 		}
@@ -189,12 +191,12 @@ func TestAPinLastsAsLongAsItsLease(t *testing.T) {
 		if status != http.StatusOK || !strings.Contains(answer, pin.ID) {
 			t.Errorf("extended: %d %s", status, answer)
 		}
-		s.sleep(110 * time.Minute)
-		got := try(s.bulkRead(s.snapshotOf(pin), true)).orFail(t)
+		s.Sleep(110 * time.Minute)
+		got := testbed.Try(s.bulkRead(s.snapshotOf(pin), true)).OrFail(t)
 		if len(want) == 0 || !cmp.Equal(got, want) {
 			t.Errorf("%d records instead of %d", len(got), len(want))
 		}
-		s.sleep(30 * time.Minute)
+		s.Sleep(30 * time.Minute)
 		var gone *bulk.GoneError
 		if _, err := s.bulkRead(s.snapshotOf(pin), true); !errors.As(err, &gone) {
 			t.Errorf("after the lease: %v", err)
@@ -207,8 +209,8 @@ func TestAPinLastsAsLongAsItsLease(t *testing.T) {
 
 func TestPinsThatAreRefused(t *testing.T) {
 	run(t, 92, nil, func(s *scenario) {
-		s.createTopic("events", 2, tiered(nil))
-		s.createTopic("local", 1, map[string]string{"remote.storage.enable": "false"})
+		s.CreateTopic("events", 2, testbed.Tiered(nil))
+		s.CreateTopic("local", 1, map[string]string{"remote.storage.enable": "false"})
 		for _, test := range []struct {
 			body   string
 			status int
@@ -256,20 +258,20 @@ func TestPinsThatAreRefused(t *testing.T) {
 // The broker is gone for good, and with it all it had: the bucket tells what there is, up to what was uploaded last.
 func TestHistoryIsReadWithoutABroker(t *testing.T) {
 	run(t, 93, fewJournals, func(s *scenario) {
-		s.createTopic("events", 2, tiered(nil))
+		s.CreateTopic("events", 2, testbed.Tiered(nil))
 		s.checkpointed()
 		client := s.transactional("payments", kgo.DefaultProduceTopic("events"),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for round := range 30 {
-			must(t, client.BeginTransaction())
+			testbed.Must(t, client.BeginTransaction())
 			for partition := range int32(2) {
-				s.produce(client, numbered("events", partition, 40*round, 40, 100)...)
+				s.Produce(client, testbed.Numbered("events", partition, 40*round, 40, 100)...)
 			}
-			must(t, client.EndTransaction(s.context(), kgo.TransactionEndTry(round%3 != 0)))
+			testbed.Must(t, client.EndTransaction(s.Ctx(), kgo.TransactionEndTry(round%3 != 0)))
 		}
 		client.Close()
 		s.sink("events")
-		s.sleep(time.Second) // newer than the checkpoint
+		s.Sleep(time.Second) // newer than the checkpoint
 		var whole [2][2][]*kgo.Record
 		for partition := range int32(2) {
 			for committed := range 2 {
@@ -277,7 +279,7 @@ func TestHistoryIsReadWithoutABroker(t *testing.T) {
 			}
 		}
 		s.loseDisks()
-		snapshot := try(bulk.FromBucket(context.Background(), s.disks.Bucket, kafka.UUID{}, "events")).orFail(t)
+		snapshot := testbed.Try(bulk.FromBucket(context.Background(), s.disks.Bucket, kafka.UUID{}, "events")).OrFail(t)
 		if len(snapshot.Partitions) != 2 || snapshot.WrittenAt == 0 || len(snapshot.Damaged) > 0 {
 			t.Fatalf("%+v", snapshot)
 		}
@@ -293,7 +295,7 @@ func TestHistoryIsReadWithoutABroker(t *testing.T) {
 					}
 				}
 			}
-			got := try(s.bulkRead(snapshot, committed == 1)).orFail(t)
+			got := testbed.Try(s.bulkRead(snapshot, committed == 1)).OrFail(t)
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("committed only: %d (-consumed +read from the bucket):\n%s", committed, diff)
 			}
@@ -307,7 +309,7 @@ func TestHistoryIsReadWithoutABroker(t *testing.T) {
 
 // consumed is what a consumer reads of a partition until it has come to the end.
 func (s *scenario) consumed(topic string, partition int32, committed bool) (records []*kgo.Record) {
-	s.t.Helper()
+	s.Helper()
 	options := []kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(0)}}),
 		kgo.KeepControlRecords(),
@@ -315,13 +317,13 @@ func (s *scenario) consumed(topic string, partition int32, committed bool) (reco
 	if committed {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	ends := try(s.admin().ListEndOffsets(s.context(), topic)).orFail(s.t)
+	ends := testbed.Try(s.Admin().ListEndOffsets(s.Ctx(), topic)).OrFail(s.T)
 	end, _ := ends.Lookup(topic, partition)
-	client := s.client(options...)
+	client := s.Client(options...)
 	defer client.Close()
 	for next := int64(0); next < end.Offset; {
-		fetches := client.PollFetches(s.context())
-		must(s.t, fetches.Err())
+		fetches := client.PollFetches(s.Ctx())
+		s.Must(fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) { records, next = append(records, r), r.Offset+1 })
 	}
 	return records

@@ -11,21 +11,24 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // describeClassic asks for a group of the classic protocol.
 func (s *scenario) describeClassic(group string) kmsg.DescribeGroupsResponseGroup {
-	s.t.Helper()
+	s.Helper()
 	request := kmsg.NewPtrDescribeGroupsRequest()
 	request.Groups = []string{group}
-	response := try(request.RequestWith(s.context(), s.client())).orFail(s.t)
+	response := testbed.Try(request.RequestWith(s.Ctx(), s.Client())).OrFail(s.T)
 	return response.Groups[0]
 }
 
 // joinClassic starts a member of the classic protocol. It commits what it gives up, and nothing in between: where kgo
 // commits by itself it waits for a mutex while the group rebalances, which would keep time from passing.
 func (l *groupLedger) joinClassic(name, group string, options ...kgo.Opt) *groupMember {
-	l.s.t.Helper()
+	l.s.Helper()
 	return l.joinWith(name, group, append([]kgo.Opt{kgo.DisableAutoCommit()}, options...)...)
 }
 
@@ -45,7 +48,7 @@ func TestClassicMembersShareATopic(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 30, nil, func(s *scenario) {
-				s.createTopic("events", 4, nil)
+				s.CreateTopic("events", 4, nil)
 				s.produceToAll("events", 4, 10)
 				group, other := s.groupLedger(), s.groupLedger()
 				options := []kgo.Opt{kgo.ConsumeTopics("events"), kgo.Balancers(balancer)}
@@ -83,22 +86,22 @@ func TestClassicMembersShareATopic(t *testing.T) {
 // A group outlives its broker: its members go on in their generation, with what they had, and nothing that was committed
 // is read again.
 func TestClassicMembersOutliveTheBroker(t *testing.T) {
-	for _, what := range []loss{loseNothing, loseSome, loseAllUnsynced} {
+	for _, what := range []machine.Loss{machine.LoseNothing, machine.LoseSome, machine.LoseAllUnsynced} {
 		t.Run(what.String(), func(t *testing.T) {
 			run(t, 31, nil, func(s *scenario) {
-				s.createTopic("events", 4, nil)
+				s.CreateTopic("events", 4, nil)
 				s.produceToAll("events", 4, 5)
 				group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 				a := group.joinClassic("a", "g", topic)
 				b := group.joinClassic("b", "g", topic)
 				group.expectShares([]int{2, 2}, a, b)
 				group.expectRead(20)
-				s.sleep(10 * time.Second)
+				s.Sleep(10 * time.Second)
 				before := s.describeClassic("g")
 				s.crash(what)
 				s.produceToAll("events", 4, 5)
 				group.expectRead(40)
-				s.sleep(20 * time.Second)
+				s.Sleep(20 * time.Second)
 				if after := s.describeClassic("g"); before.State != "Stable" || fmt.Sprint(before) != fmt.Sprint(after) {
 					t.Errorf("the group was\n%+v\nand is\n%+v", before, after)
 				}
@@ -118,16 +121,16 @@ func TestClassicMembersOutliveTheBroker(t *testing.T) {
 // A static member that restarts within its session finds its partitions where it left them, and nobody else notices.
 func TestGR08StaticMembersReturn(t *testing.T) {
 	run(t, 32, nil, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 		a := group.joinClassic("a", "g", topic, kgo.InstanceID("i"))
 		b := group.joinClassic("b", "g", topic, kgo.InstanceID("j"))
 		group.expectShares([]int{2, 2}, a, b)
 		for range 2 {
-			s.sleep(10 * time.Second)
+			s.Sleep(10 * time.Second)
 			before, assignments := group.had(a), memberAssignments(s.describeClassic("g"))
 			a.leave()
-			s.sleep(20 * time.Second)
+			s.Sleep(20 * time.Second)
 			group.expectShares([]int{2}, b)
 			a = group.joinClassic("again", "g", topic, kgo.InstanceID("i"))
 			group.expectShares([]int{2, 2}, a, b)
@@ -139,7 +142,7 @@ func TestGR08StaticMembersReturn(t *testing.T) {
 			}
 		}
 		a.leave()
-		s.sleep(time.Minute) // it does not come back
+		s.Sleep(time.Minute) // it does not come back
 		group.expectShares([]int{4}, b)
 		b.leave()
 	})
@@ -157,12 +160,12 @@ func memberAssignments(group kmsg.DescribeGroupsResponseGroup) map[string]string
 // The only static member is away, and the broker with it: it gets in when both are back.
 func TestGR13AStaticMemberReturnsAfterTheBroker(t *testing.T) {
 	run(t, 33, nil, func(s *scenario) {
-		s.createTopic("events", 2, nil)
+		s.CreateTopic("events", 2, nil)
 		group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 		for range 3 {
 			m := group.joinClassic("m", "g", topic, kgo.InstanceID("i"))
-			s.sleep(time.Second) // it may still be waiting to join
-			s.crash(loseSome)
+			s.Sleep(time.Second) // it may still be waiting to join
+			s.crash(machine.LoseSome)
 			group.expectShares([]int{2}, m)
 			m.leave()
 		}
@@ -172,7 +175,7 @@ func TestGR13AStaticMemberReturnsAfterTheBroker(t *testing.T) {
 // Members that vanish are found out, and the partitions go to the one that is left.
 func TestGR04MembersThatVanishAreMissed(t *testing.T) {
 	run(t, 34, nil, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 		session := kgo.SessionTimeout(10 * time.Second)
 		a := group.joinClassic("a", "g", topic, session)
@@ -182,7 +185,7 @@ func TestGR04MembersThatVanishAreMissed(t *testing.T) {
 		group.expectShares([]int{1, 1, 2}, a, b, c)
 		b.leave()
 		c.leave()
-		s.sleep(30 * time.Second)
+		s.Sleep(30 * time.Second)
 		group.expectShares([]int{4}, a)
 		a.leave()
 	})

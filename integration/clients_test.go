@@ -23,6 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // varied are records as different as a client can send them: null and empty keys and values, headers, one byte to
@@ -69,19 +71,19 @@ func TestRecordsComeBackAsTheyWereSent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run(t, 20, []string{"log.message.timestamp.after.max.ms=9223372036854775807"}, func(s *scenario) {
 				settings := map[string]string{"retention.ms": "-1", "internal.segment.bytes": "1500000"}
-				s.createTopic("batches", 1, settings)
-				s.createTopic("singles", 1, settings)
-				batches, singles := varied("batches", 0, s.random), varied("singles", 0, s.random)
-				producer := s.client(kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(1_048_588))
-				s.produce(producer, batches...)
+				s.CreateTopic("batches", 1, settings)
+				s.CreateTopic("singles", 1, settings)
+				batches, singles := varied("batches", 0, s.Random), varied("singles", 0, s.Random)
+				producer := s.Client(kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(1_048_588))
+				s.Produce(producer, batches...)
 				for _, record := range singles {
-					s.produce(producer, record)
+					s.Produce(producer, record)
 				}
-				expectSame(t, s.read("batches", 0, 0), batches)
-				expectSame(t, s.read("singles", 0, 0), singles)
-				expectSame(t, s.read("singles", 0, 33, kgo.DisableFetchSessions()), singles[33:])
-				s.crash(loseSome)
-				expectSame(t, s.read("batches", 0, 0, kgo.FetchIsolationLevel(kgo.ReadCommitted())), batches)
+				testbed.ExpectSame(t, s.Read("batches", 0, 0), batches)
+				testbed.ExpectSame(t, s.Read("singles", 0, 0), singles)
+				testbed.ExpectSame(t, s.Read("singles", 0, 33, kgo.DisableFetchSessions()), singles[33:])
+				s.crash(machine.LoseSome)
+				testbed.ExpectSame(t, s.Read("batches", 0, 0, kgo.FetchIsolationLevel(kgo.ReadCommitted())), batches)
 				s.expectTimes("singles", singles)
 			})
 		})
@@ -90,8 +92,8 @@ func TestRecordsComeBackAsTheyWereSent(t *testing.T) {
 
 // expectTimes checks the look-up of offsets by time against records that begin at offset 0.
 func (s *scenario) expectTimes(topic string, records []*kgo.Record) {
-	s.t.Helper()
-	admin := s.admin()
+	s.Helper()
+	admin := s.Admin()
 	newest := 0
 	for i, record := range records {
 		if record.Timestamp.After(records[newest].Timestamp) {
@@ -102,27 +104,27 @@ func (s *scenario) expectTimes(topic string, records []*kgo.Record) {
 		for records[first].Timestamp.UnixMilli() < at {
 			first++
 		}
-		found := try(admin.ListOffsetsAfterMilli(s.context(), at, topic)).orFail(s.t)
+		found := testbed.Try(admin.ListOffsetsAfterMilli(s.Ctx(), at, topic)).OrFail(s.T)
 		if got, _ := found.Lookup(topic, 0); got.Err != nil || got.Offset != int64(first) {
-			s.t.Fatalf("time %d is at offset %d (%v), want %d", at, got.Offset, got.Err, first)
+			s.Fatalf("time %d is at offset %d (%v), want %d", at, got.Offset, got.Err, first)
 		}
 	}
-	found := try(admin.ListMaxTimestampOffsets(s.context(), topic)).orFail(s.t)
+	found := testbed.Try(admin.ListMaxTimestampOffsets(s.Ctx(), topic)).OrFail(s.T)
 	if got, _ := found.Lookup(topic, 0); got.Offset != int64(newest) {
-		s.t.Errorf("the newest record is at offset %d, want %d", got.Offset, newest)
+		s.Errorf("the newest record is at offset %d, want %d", got.Offset, newest)
 	}
-	after := try(admin.ListOffsetsAfterMilli(s.context(), records[newest].Timestamp.UnixMilli()+1, topic)).orFail(s.t)
+	after := testbed.Try(admin.ListOffsetsAfterMilli(s.Ctx(), records[newest].Timestamp.UnixMilli()+1, topic)).OrFail(s.T)
 	// kadm answers with the end where the broker says that there is none.
 	if got, _ := after.Lookup(topic, 0); got.Offset != int64(len(records)) {
-		s.t.Errorf("a time after all records is at offset %d", got.Offset)
+		s.Errorf("a time after all records is at offset %d", got.Offset)
 	}
 }
 
 func TestTenIdleMinutesOfLongPolls(t *testing.T) {
 	run(t, 21, nil, func(s *scenario) {
-		s.createTopic("events", 3, nil)
+		s.CreateTopic("events", 3, nil)
 		var fetches atomic.Int64
-		consumer := s.client(
+		consumer := s.Client(
 			kgo.ConsumeTopics("events"), kgo.FetchMaxWait(5*time.Second),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.WithHooks(onWrite(func(key int16) {
@@ -131,19 +133,19 @@ func TestTenIdleMinutesOfLongPolls(t *testing.T) {
 				}
 			})),
 		)
-		s.sleep(10 * time.Minute)
+		s.Sleep(10 * time.Minute)
 		if n := fetches.Load(); n < 100 || n > 130 {
 			t.Errorf("%d fetch requests in ten minutes of five seconds each", n)
 		}
 		// One record wakes the poll that waits for it: no time passes.
-		sent := numbered("events", 1, 0, 1, 100)
-		producer := s.client()
-		s.produce(producer, numbered("events", 0, 0, 1, 1)...) // its metadata is loaded
-		for range consumer.PollFetches(s.context()).Records() {
+		sent := testbed.Numbered("events", 1, 0, 1, 100)
+		producer := s.Client()
+		s.Produce(producer, testbed.Numbered("events", 0, 0, 1, 1)...) // its metadata is loaded
+		for range consumer.PollFetches(s.Ctx()).Records() {
 		}
 		began := time.Now()
-		s.produce(producer, sent...)
-		got := consumer.PollFetches(s.context()).Records()
+		s.Produce(producer, sent...)
+		got := consumer.PollFetches(s.Ctx()).Records()
 		if took := time.Since(began); len(got) != 1 || took > 20*time.Millisecond {
 			t.Errorf("%d records after %v", len(got), took)
 		}
@@ -161,18 +163,18 @@ func TestFetchSessionsFollowTopicsThatComeAndGo(t *testing.T) {
 	run(t, 22, nil, func(s *scenario) {
 		topics := []string{"t0", "t1", "t2", "t3", "t4"}
 		for _, topic := range topics {
-			s.createTopic(topic, 4, nil)
+			s.CreateTopic(topic, 4, nil)
 		}
-		consumer := s.client(kgo.ConsumeTopics("t0"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		producer := s.client()
+		consumer := s.Client(kgo.ConsumeTopics("t0"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		producer := s.Client()
 		expect := func(topic string, first int) {
 			t.Helper()
 			for partition := range int32(4) {
-				s.produce(producer, numbered(topic, partition, first, 1, 10)...)
+				s.Produce(producer, testbed.Numbered(topic, partition, first, 1, 10)...)
 			}
 			seen := map[int32]bool{}
 			for len(seen) < 4 {
-				for _, record := range consumer.PollFetches(s.context()).Records() {
+				for _, record := range consumer.PollFetches(s.Ctx()).Records() {
 					if record.Topic != topic || seen[record.Partition] {
 						t.Fatalf("unexpected record of %s-%d", record.Topic, record.Partition)
 					}
@@ -189,29 +191,29 @@ func TestFetchSessionsFollowTopicsThatComeAndGo(t *testing.T) {
 		s.restart() // sessions are forgotten, and made anew
 		expect("t2", 1)
 		consumer.AddConsumeTopics("t3")
-		s.sleep(time.Minute)
+		s.Sleep(time.Minute)
 		expect("t3", 0)
 	})
 }
 
 func TestFE13ATopicThatWasDeletedAndMadeAnewIsAnotherOne(t *testing.T) {
 	run(t, 23, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		producer := s.client()
-		s.produce(producer, numbered("events", 0, 0, 10, 10)...)
+		s.CreateTopic("events", 1, nil)
+		producer := s.Client()
+		s.Produce(producer, testbed.Numbered("events", 0, 0, 10, 10)...)
 		old := s.topicID("events")
-		try(s.admin().DeleteTopic(s.context(), "events")).orFail(t)
-		s.createTopic("events", 1, nil)
-		fresh := numbered("events", 0, 100, 5, 10)
-		s.produce(s.client(), fresh...)
+		testbed.Try(s.Admin().DeleteTopic(s.Ctx(), "events")).OrFail(t)
+		s.CreateTopic("events", 1, nil)
+		fresh := testbed.Numbered("events", 0, 100, 5, 10)
+		s.Produce(s.Client(), fresh...)
 		if err := s.fetchOnce(old, 0); !errors.Is(err, kerr.UnknownTopicID) && !errors.Is(err, kerr.InconsistentTopicID) {
 			t.Errorf("the old id was answered with %v", err)
 		}
-		must(t, s.fetchOnce(s.topicID("events"), 0))
-		expectSame(t, s.read("events", 0, 0), fresh)
+		testbed.Must(t, s.fetchOnce(s.topicID("events"), 0))
+		testbed.ExpectSame(t, s.Read("events", 0, 0), fresh)
 		s.restart()
-		expectSame(t, s.read("events", 0, 0), fresh)
-		s.sleep(2 * time.Minute) // file.delete.delay.ms
+		testbed.ExpectSame(t, s.Read("events", 0, 0), fresh)
+		s.Sleep(2 * time.Minute) // file.delete.delay.ms
 		if names := s.logFolders(); len(names) != 1 {
 			t.Errorf("folders %v after the delay", names)
 		}
@@ -219,13 +221,13 @@ func TestFE13ATopicThatWasDeletedAndMadeAnewIsAnotherOne(t *testing.T) {
 }
 
 func (s *scenario) topicID(topic string) kadm.TopicID {
-	s.t.Helper()
-	return try(s.admin().ListTopics(s.context(), topic)).orFail(s.t)[topic].ID
+	s.Helper()
+	return testbed.Try(s.Admin().ListTopics(s.Ctx(), topic)).OrFail(s.T)[topic].ID
 }
 
 // fetchOnce fetches partition 0 of a topic outside a session and returns the partition's error.
 func (s *scenario) fetchOnce(id kadm.TopicID, offset int64) error {
-	s.t.Helper()
+	s.Helper()
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MaxBytes, req.SessionEpoch = 10, 1<<20, -1
 	topic := kmsg.NewFetchRequestTopic()
@@ -234,18 +236,18 @@ func (s *scenario) fetchOnce(id kadm.TopicID, offset int64) error {
 	partition.FetchOffset, partition.PartitionMaxBytes = offset, 1<<20
 	topic.Partitions = append(topic.Partitions, partition)
 	req.Topics = append(req.Topics, topic)
-	client := s.client()
+	client := s.Client()
 	defer client.Close()
 	broker := client.Broker(1)
-	res := try(broker.Request(s.context(), req)).orFail(s.t).(*kmsg.FetchResponse)
-	must(s.t, kerr.ErrorForCode(res.ErrorCode))
+	res := testbed.Try(broker.Request(s.Ctx(), req)).OrFail(s.T).(*kmsg.FetchResponse)
+	s.Must(kerr.ErrorForCode(res.ErrorCode))
 	return kerr.ErrorForCode(res.Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestFE02FetchesAtAndBeyondTheEnd(t *testing.T) {
 	run(t, 24, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		s.produce(s.client(), numbered("events", 0, 0, 10, 10)...)
+		s.CreateTopic("events", 1, nil)
+		s.Produce(s.Client(), testbed.Numbered("events", 0, 0, 10, 10)...)
 		id := s.topicID("events")
 		for offset, want := range map[int64]error{
 			0: nil, 9: nil, 10: nil, 11: kerr.OffsetOutOfRange, 1_000_000: kerr.OffsetOutOfRange, -1: kerr.OffsetOutOfRange,
@@ -261,7 +263,7 @@ func TestFE02FetchesAtAndBeyondTheEnd(t *testing.T) {
 // is there in the order of each of them.
 func TestSeveralProducersOfOnePartition(t *testing.T) {
 	run(t, 25, nil, func(s *scenario) {
-		s.createTopic("events", 1, map[string]string{"internal.segment.bytes": "10000"})
+		s.CreateTopic("events", 1, map[string]string{"internal.segment.bytes": "10000"})
 		names := []string{"none", "gzip", "snappy", "lz4", "zstd", "acks 1", "acks 0"}
 		const each = 200
 		done := make(chan error, len(names))
@@ -276,7 +278,7 @@ func TestSeveralProducersOfOnePartition(t *testing.T) {
 			case "acks 0":
 				options = append(options, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 			}
-			client := s.client(options...)
+			client := s.Client(options...)
 			go func() {
 				for i := range each {
 					client.Produce(context.Background(), &kgo.Record{
@@ -288,15 +290,15 @@ func TestSeveralProducersOfOnePartition(t *testing.T) {
 					})
 					time.Sleep(time.Millisecond)
 				}
-				done <- client.Flush(s.context())
+				done <- client.Flush(s.Ctx())
 			}()
 		}
 		for range names {
-			must(t, <-done)
+			testbed.Must(t, <-done)
 		}
-		s.sleep(time.Second)
+		s.Sleep(time.Second)
 		next := map[string]int{}
-		for _, record := range s.read("events", 0, 0) {
+		for _, record := range s.Read("events", 0, 0) {
 			name := string(record.Key)
 			if want := fmt.Sprint(next[name]); string(record.Value) != want {
 				t.Fatalf("offset %d has record %s of %s, want %s", record.Offset, record.Value, name, want)
@@ -313,8 +315,8 @@ func TestSeveralProducersOfOnePartition(t *testing.T) {
 
 func TestTheHTTPSideOfANode(t *testing.T) {
 	run(t, 26, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		s.produce(s.client(), numbered("events", 0, 0, 10, 10)...)
+		s.CreateTopic("events", 1, nil)
+		s.Produce(s.Client(), testbed.Numbered("events", 0, 0, 10, 10)...)
 		for path, want := range map[string]string{
 			"/healthz": "", "/readyz": "", "/metrics": "kafka_server_", view.PathTier: `"partitions"`,
 		} {
@@ -336,32 +338,32 @@ func TestTheHTTPSideOfANode(t *testing.T) {
 
 // get does a GET at the node's HTTP listener.
 func (s *scenario) get(path string) (status int, body string) {
-	s.t.Helper()
+	s.Helper()
 	return s.ask(http.MethodGet, path)
 }
 
 func (s *scenario) post(path string) (status int, body string) {
-	s.t.Helper()
+	s.Helper()
 	return s.ask(http.MethodPost, path)
 }
 
 // ask sends a request to the HTTP listener.
 func (s *scenario) ask(method, path string) (status int, body string) {
-	s.t.Helper()
+	s.Helper()
 	return s.send(method, path, "")
 }
 
 // send is ask with something to say.
 func (s *scenario) send(method, path, document string) (status int, body string) {
-	s.t.Helper()
-	host := s.network.Host(clientHost)
+	s.Helper()
+	host := s.Network.Host(testbed.ClientHost)
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return host.Dial(ctx, address)
 	}}
 	defer transport.CloseIdleConnections()
-	req := try(http.NewRequestWithContext(s.context(), method, "http://"+httpAddress+path,
-		strings.NewReader(document))).orFail(s.t)
-	res := try(transport.RoundTrip(req)).orFail(s.t)
+	req := testbed.Try(http.NewRequestWithContext(s.Ctx(), method, "http://"+httpAddress+path,
+		strings.NewReader(document))).OrFail(s.T)
+	res := testbed.Try(transport.RoundTrip(req)).OrFail(s.T)
 	defer res.Body.Close()
-	return res.StatusCode, string(try(io.ReadAll(res.Body)).orFail(s.t))
+	return res.StatusCode, string(testbed.Try(io.ReadAll(res.Body)).OrFail(s.T))
 }

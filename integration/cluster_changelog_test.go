@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -22,9 +23,9 @@ type logLines struct {
 }
 
 // keepLogs must be called before nodes start.
-func (c *cluster) keepLogs() *logLines {
-	kept := &logLines{all: c.says}
-	c.says = kept
+func keepLogs(c *testbed.Cluster) *logLines {
+	kept := &logLines{all: c.Logs}
+	c.Logs = kept
 	return kept
 }
 
@@ -50,18 +51,18 @@ func (l *logLines) take() (all, warnings []string) {
 }
 
 func TestElectionsAndISRChangesAreLoggedInOneLineForManyPartitions(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		logs := c.keepLogs()
-		c.begin(1, 2, 3, 4)
-		c.createReplicated("orders", 40)
-		c.createOn([]int{4, 2}, "solo", nil)
-		c.sleep(time.Second)
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		logs := keepLogs(c)
+		c.Begin(1, 2, 3, 4)
+		createReplicated(c, "orders", 40)
+		c.CreateOn([]int{4, 2}, "solo", nil)
+		c.Sleep(time.Second)
 		logs.take()
-		c.restart(4)
-		c.inSync("orders")
+		c.Restart(4)
+		c.AwaitInSync("orders")
 		lines, _ := logs.take()
 		text := strings.Join(lines, "")
-		expectWords(t, text, `msg="elected a new leader"`, "leader=2 previous=4", `msg="ISR shrank"`,
+		testbed.ExpectWords(t, text, `msg="elected a new leader"`, "leader=2 previous=4", `msg="ISR shrank"`,
 			`removed=4 reason="shutting down" count=31 partitions="orders-[`, `] solo-0"`, `msg="ISR expanded"`, "added=4")
 		if count := strings.Count(text, "orders-"); count > 8 {
 			t.Errorf("%d lines name the topic", count)
@@ -70,24 +71,24 @@ func TestElectionsAndISRChangesAreLoggedInOneLineForManyPartitions(t *testing.T)
 }
 
 func TestAFollowerThatWaitsForTheBucketAdvisesNothingDestructive(t *testing.T) {
-	inCluster(t, 1, 3, []string{"firn.tier.roll.ms=1000"}, func(c *cluster) {
-		logs := c.keepLogs()
-		c.begin(1, 2, 3)
-		c.createOn([]int{1, 2, 3}, "t", tiered(nil))
-		c.batches("t", 0, 0, 200)
-		c.sleep(time.Minute)
-		c.stop(2)
-		c.wipe(2)
-		segments := objectstore.KeyContains(path.Dir(c.segments()[0]))
-		c.start(2)
-		c.members[2].bucket.SetRules(objectstore.Rule{When: segments, Then: objectstore.Refuse()})
-		c.sleep(3 * time.Minute)
-		c.members[2].bucket.SetRules()
-		c.sleep(time.Minute)
-		c.inSync("t")
+	testbed.InCluster(t, 1, 3, []string{"firn.tier.roll.ms=1000"}, func(c *testbed.Cluster) {
+		logs := keepLogs(c)
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
+		c.ProduceBatches("t", 0, 0, 200)
+		c.Sleep(time.Minute)
+		c.Stop(2)
+		c.Wipe(2)
+		segments := objectstore.KeyContains(path.Dir(c.Segments()[0]))
+		c.Start(2)
+		c.Members[2].Bucket.SetRules(objectstore.Rule{When: segments, Then: objectstore.Refuse()})
+		c.Sleep(3 * time.Minute)
+		c.Members[2].Bucket.SetRules()
+		c.Sleep(time.Minute)
+		c.AwaitInSync("t")
 		lines, _ := logs.take()
 		text := strings.Join(lines, "")
-		expectWords(t, text, "failed to read producers and leader epochs from the object store", "partitions=t-0")
+		testbed.ExpectWords(t, text, "failed to read producers and leader epochs from the object store", "partitions=t-0")
 		if strings.Contains(text, "level=ERROR") || strings.Contains(text, "delete the records") {
 			t.Error("an error is logged, or deleting records is advised")
 		}

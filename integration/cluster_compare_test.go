@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // copied waits until each partition that has several replicas has all of them in sync. Every broker has to say so: the
 // metadata of one may be old.
-func (c *cluster) copied() {
-	c.t.Helper()
-	c.within(time.Minute, "all replicas are in sync", func() bool {
-		for _, id := range c.running() {
-			if c.members[id].run.node.Addr() != "" && !c.copiedBy(id) {
+func copied(c *testbed.Cluster) {
+	c.Helper()
+	c.Within(time.Minute, "all replicas are in sync", func() bool {
+		for _, id := range c.Running() {
+			if c.Members[id].Node().Addr() != "" && !copiedBy(c, id) {
 				return false
 			}
 		}
@@ -27,10 +27,10 @@ func (c *cluster) copied() {
 	})
 }
 
-func (c *cluster) copiedBy(id int) bool {
-	admin := kadm.NewClient(c.clientOf(id))
+func copiedBy(c *testbed.Cluster, id int) bool {
+	admin := kadm.NewClient(c.ClientOf(id))
 	defer admin.Close()
-	ctx, cancel := patient()
+	ctx, cancel := testbed.RequestContext()
 	defer cancel()
 	topics, err := admin.ListTopicsWithInternal(ctx)
 	whole := err == nil
@@ -40,36 +40,15 @@ func (c *cluster) copiedBy(id int) bool {
 	return whole
 }
 
-// everything reads a partition from its start to its end, whatever is missing between.
-func (c *cluster) everything(topic string, partition int32, options ...kgo.Opt) (records []*kgo.Record) {
-	c.t.Helper()
-	end := c.endOf(topic, partition)
-	client := c.client(append([]kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}),
-		kgo.KeepControlRecords(), // they end a topic that ends with a transaction
-	}, options...)...)
-	defer client.Close()
-	ctx := c.context()
-	for position := int64(0); position < end; {
-		fetches := client.PollFetches(ctx)
-		must(c.t, fetches.Err())
-		fetches.EachRecord(func(record *kgo.Record) {
-			position = record.Offset + 1
-			records = append(records, record)
-		})
-	}
-	return records
-}
-
 // expectSameReplicas checks that the logs of all replicas come to be the same.
-func (c *cluster) expectSameReplicas(same func(a, b []byte) bool, topics ...string) {
-	c.t.Helper()
-	for name, topic := range try(c.admin().ListTopicsWithInternal(c.context(), topics...)).orFail(c.t) {
+func expectSameReplicas(c *testbed.Cluster, same func(a, b []byte) bool, topics ...string) {
+	c.Helper()
+	for name, topic := range testbed.Try(c.Admin().ListTopicsWithInternal(c.Ctx(), topics...)).OrFail(c.T) {
 		for number, partition := range topic.Partitions {
-			c.within(time.Minute, fmt.Sprintf("all replicas of %s-%d are the same", name, number), func() bool {
-				first := c.logOf(int(partition.Replicas[0]), name, number)
+			c.Within(time.Minute, fmt.Sprintf("all replicas of %s-%d are the same", name, number), func() bool {
+				first := c.LogOf(int(partition.Replicas[0]), name, number)
 				for _, other := range partition.Replicas[1:] {
-					if !same(first, c.logOf(int(other), name, number)) {
+					if !same(first, c.LogOf(int(other), name, number)) {
 						return false
 					}
 				}

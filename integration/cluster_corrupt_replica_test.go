@@ -5,60 +5,40 @@ package integration
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
 )
 
-const (
-	flushByGroup = "firn.log.flush.policy=group"
-	// inFirstLength makes the first batch of a segment look like an incomplete last one.
-	inFirstLength = 9
-	inFirstRecord = 62
-)
-
-// flipByteOfT corrupts the first segment of t-0 on a broker that is down. A second call repairs it.
-func (c *cluster) flipByteOfT(id, position int) {
-	c.t.Helper()
-	files, name := c.members[id].disks.Files, c.folderOf(id, "t", 0)+"/00000000000000000000.log"
-	data := try(vfs.ReadFile(files, name)).orFail(c.t)
-	data[position] ^= 0xff
-	must(c.t, vfs.WriteFileAtomic(files, name, data))
-}
-
-// lostFolders returns a broker's directories with lost records of t-0.
-func (c *cluster) lostFolders(id int) []string {
-	return slices.DeleteFunc(c.foldersNamed(id, "t"), func(name string) bool {
-		return !strings.HasSuffix(name, "-lost-damaged")
-	})
-}
+const flushByGroup = "firn.log.flush.policy=group"
 
 // All three replicas have flushed every record, and two of them are unharmed.
 func TestALeaderThatTruncatedAnythingDoesNotLeadWithLess(t *testing.T) {
 	for name, test := range map[string]struct {
-		loses    loss
+		loses    machine.Loss
 		position int
 	}{
-		"a power loss and a corrupt record": {loseAllUnsynced, inFirstRecord},
-		"a power loss and a corrupt length": {loseAllUnsynced, inFirstLength},
-		"a kill and a corrupt length":       {loseNothing, inFirstLength},
+		"a power loss and a corrupt record": {machine.LoseAllUnsynced, testbed.InFirstRecord},
+		"a power loss and a corrupt length": {machine.LoseAllUnsynced, testbed.InFirstLength},
+		"a kill and a corrupt length":       {machine.LoseNothing, testbed.InFirstLength},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, 1, 1, []string{flushByGroup}, func(c *cluster) {
-				c.begin(1, 2, 3)
-				c.createOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
-				sent := c.batches("t", 0, 0, 100)
-				c.crash(test.loses, 1)
-				c.flipByteOfT(1, test.position)
-				c.begin(1)
-				c.inSync("t")
-				if end := c.endOf("t", 0); end != int64(len(sent)) {
+			testbed.InCluster(t, 1, 1, []string{flushByGroup}, func(c *testbed.Cluster) {
+				c.Begin(1, 2, 3)
+				c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
+				sent := c.ProduceBatches("t", 0, 0, 100)
+				c.Crash(test.loses, 1)
+				c.FlipByteOfT(1, test.position)
+				c.Begin(1)
+				c.AwaitInSync("t")
+				if end := c.EndOf("t", 0); end != int64(len(sent)) {
 					t.Errorf("%d records were acknowledged, and the log ends at %d", len(sent), end)
 				}
 			})
@@ -68,48 +48,48 @@ func TestALeaderThatTruncatedAnythingDoesNotLeadWithLess(t *testing.T) {
 
 // A power loss usually tears a write on every busy broker, which must not make all of them indispensable.
 func TestTwoFlushingReplicasThatTruncatedResumeWithTheLongerLog(t *testing.T) {
-	inCluster(t, 1, 3, []string{flushByGroup}, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
-		c.createOn([]int{1}, "single", nil)
-		sent := c.batches("t", 0, 0, 100)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.flipByteOfT(1, len(c.logOf(1, "t", 0))-1)
-		torn := append(c.logOf(2, "t", 0), 0, 0, 0)
-		must(t, vfs.WriteFileAtomic(c.members[2].disks.Files, c.folderOf(2, "t", 0)+"/00000000000000000000.log", torn))
-		c.begin(1, 2)
-		c.awaitISR("t", 1, 2)
-		expectSame(t, c.read("t", 0, 0), sent)
-		expectEqual(t, "leader of the partition with one replica", c.partition("single").Leader, 1)
+	testbed.InCluster(t, 1, 3, []string{flushByGroup}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
+		c.CreateOn([]int{1}, "single", nil)
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.FlipByteOfT(1, len(c.LogOf(1, "t", 0))-1)
+		torn := append(c.LogOf(2, "t", 0), 0, 0, 0)
+		testbed.Must(t, vfs.WriteFileAtomic(c.Members[2].Disks.Files, c.FolderOf(2, "t", 0)+"/00000000000000000000.log", torn))
+		c.Begin(1, 2)
+		c.AwaitISR("t", 1, 2)
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+		testbed.ExpectEqual(t, "leader of the partition with one replica", c.Partition("single").Leader, 1)
 	})
 }
 
 func TestAFollowerKeepsTheCommittedRecordsThatItsLeaderLacks(t *testing.T) {
 	for _, shared := range []int{0, 20} {
 		t.Run(fmt.Sprint(shared, " shared records"), func(t *testing.T) {
-			inPair(t, "1", func(c *cluster) {
-				c.configure(1, "t", "internal.segment.bytes=5000")
-				c.batches("t", 0, 0, shared)
-				c.stop(3)
-				c.batches("t", 0, shared, 200)
-				lost := c.logOf(2, "t", 0)[len(c.logOf(3, "t", 0)):]
-				c.stop(2)
-				c.begin(3)
-				must(t, c.elect(kadm.ElectLiveReplica, "t"))
-				c.batches("t", 0, 500, 5)
-				c.begin(2)
-				c.awaitISR("t", 2, 3)
-				c.restart(2)
-				c.awaitISR("t", 2, 3)
-				folders := c.lostFolders(2)
-				if len(folders) != 1 || !bytes.Equal(c.logIn(2, folders[0]), lost) {
+			inPair(t, "1", func(c *testbed.Cluster) {
+				c.Configure(1, "t", "internal.segment.bytes=5000")
+				c.ProduceBatches("t", 0, 0, shared)
+				c.Stop(3)
+				c.ProduceBatches("t", 0, shared, 200)
+				lost := c.LogOf(2, "t", 0)[len(c.LogOf(3, "t", 0)):]
+				c.Stop(2)
+				c.Begin(3)
+				testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
+				c.ProduceBatches("t", 0, 500, 5)
+				c.Begin(2)
+				c.AwaitISR("t", 2, 3)
+				c.Restart(2)
+				c.AwaitISR("t", 2, 3)
+				folders := c.LostFolders(2)
+				if len(folders) != 1 || !bytes.Equal(c.LogIn(2, folders[0]), lost) {
 					t.Fatalf("%v do not have exactly the %d lost bytes", folders, len(lost))
 				}
-				if said := c.expectHealth(1, "records_lost"); !strings.Contains(said, folders[0]) {
+				if said := c.ExpectHealth(1, "records_lost"); !strings.Contains(said, folders[0]) {
 					t.Errorf("health does not name %s: %s", folders[0], said)
 				}
-				must(t, c.members[2].disks.Files.RemoveAll(folders[0]))
-				c.expectHealth(1)
+				testbed.Must(t, c.Members[2].Disks.Files.RemoveAll(folders[0]))
+				c.ExpectHealth(1)
 			})
 		})
 	}
@@ -117,130 +97,130 @@ func TestAFollowerKeepsTheCommittedRecordsThatItsLeaderLacks(t *testing.T) {
 
 // Two volumes drop the same records, which only the replica that is down still has.
 func TestRecordsLostByTwoRemountedVolumesAreKeptAndReported(t *testing.T) {
-	inCluster(t, 1, 3, []string{"firn.log.flush.policy=os"}, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
-		c.batches("t", 0, 0, 100)
-		c.sleep(2 * time.Second)
-		all := c.logOf(3, "t", 0)
-		c.crash(loseNothing, 3)
-		c.loseVolume(1)
-		c.loseVolume(2)
-		c.begin(1, 2)
-		c.awaitISR("t", 1, 2)
-		c.begin(3)
-		c.inSync("t")
-		c.sleep(10 * time.Second)
-		c.expectHealth(1, "records_lost")
-		if folders := c.lostFolders(3); len(folders) != 1 ||
-			!bytes.Equal(append(c.logOf(3, "t", 0), c.logIn(3, folders[0])...), all) {
+	testbed.InCluster(t, 1, 3, []string{"firn.log.flush.policy=os"}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
+		c.ProduceBatches("t", 0, 0, 100)
+		c.Sleep(2 * time.Second)
+		all := c.LogOf(3, "t", 0)
+		c.Crash(machine.LoseNothing, 3)
+		loseVolume(c, 1)
+		loseVolume(c, 2)
+		c.Begin(1, 2)
+		c.AwaitISR("t", 1, 2)
+		c.Begin(3)
+		c.AwaitInSync("t")
+		c.Sleep(10 * time.Second)
+		c.ExpectHealth(1, "records_lost")
+		if folders := c.LostFolders(3); len(folders) != 1 ||
+			!bytes.Equal(append(c.LogOf(3, "t", 0), c.LogIn(3, folders[0])...), all) {
 			t.Errorf("the log and %v do not have all records", folders)
 		}
 	})
 }
 
 // corruptTheLastInSyncReplica leaves broker 2 running with an offline log of 100 records, and broker 3 down with 20.
-func (c *cluster) corruptTheLastInSyncReplica() {
-	c.batches("t", 0, 0, 20)
-	c.stop(3)
-	c.batches("t", 0, 20, 80)
-	c.sleep(3 * time.Second)
-	c.crash(loseNothing, 2)
-	c.flipByteOfT(2, inFirstRecord)
-	c.begin(2)
-	c.sleep(20 * time.Second)
-	expectEqual(c.t, "leader", c.partition("t").Leader, -1)
+func corruptTheLastInSyncReplica(c *testbed.Cluster) {
+	c.ProduceBatches("t", 0, 0, 20)
+	c.Stop(3)
+	c.ProduceBatches("t", 0, 20, 80)
+	c.Sleep(3 * time.Second)
+	c.Crash(machine.LoseNothing, 2)
+	c.FlipByteOfT(2, testbed.InFirstRecord)
+	c.Begin(2)
+	c.Sleep(20 * time.Second)
+	testbed.ExpectEqual(c.T, "leader", c.Partition("t").Leader, -1)
 }
 
 func TestACorruptLastInSyncReplicaGivesUpTheLeadership(t *testing.T) {
 	t.Run("until its files are back", func(t *testing.T) {
-		inPair(t, "1", func(c *cluster) {
-			c.corruptTheLastInSyncReplica()
-			if c.elect(kadm.ElectLiveReplica, "t") == nil {
+		inPair(t, "1", func(c *testbed.Cluster) {
+			corruptTheLastInSyncReplica(c)
+			if c.Elect(kadm.ElectLiveReplica, "t") == nil {
 				t.Error("an unclean election has chosen the corrupt replica")
 			}
-			c.begin(3)
-			c.expectHealth(1, "partitions_offline", "logs_offline")
-			c.stop(2)
-			c.flipByteOfT(2, inFirstRecord)
-			c.begin(2)
-			c.awaitISR("t", 2, 3)
-			expectEqual(t, "records", len(c.read("t", 0, 0)), 100)
+			c.Begin(3)
+			c.ExpectHealth(1, "partitions_offline", "logs_offline")
+			c.Stop(2)
+			c.FlipByteOfT(2, testbed.InFirstRecord)
+			c.Begin(2)
+			c.AwaitISR("t", 2, 3)
+			testbed.ExpectEqual(t, "records", len(c.Read("t", 0, 0)), 100)
 		})
 	})
-	for name, elect := range map[string]func(c *cluster){
-		"to the operator's election": func(c *cluster) { must(c.t, c.elect(kadm.ElectLiveReplica, "t")) },
-		"to an automatic election":   func(c *cluster) { c.configure(1, "t", "unclean.leader.election.enable=true") },
+	for name, elect := range map[string]func(c *testbed.Cluster){
+		"to the operator's election": func(c *testbed.Cluster) { c.Must(c.Elect(kadm.ElectLiveReplica, "t")) },
+		"to an automatic election":   func(c *testbed.Cluster) { c.Configure(1, "t", "unclean.leader.election.enable=true") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inPair(t, "1", func(c *cluster) {
-				c.corruptTheLastInSyncReplica()
-				c.begin(3)
+			inPair(t, "1", func(c *testbed.Cluster) {
+				corruptTheLastInSyncReplica(c)
+				c.Begin(3)
 				elect(c)
-				c.awaitISR("t", 2, 3)
-				expectEqual(t, "records", len(c.read("t", 0, 0)), 20)
-				c.expectTheCorruptLogKept()
+				c.AwaitISR("t", 2, 3)
+				testbed.ExpectEqual(t, "records", len(c.Read("t", 0, 0)), 20)
+				expectTheCorruptLogKept(c)
 			})
 		})
 	}
 }
 
 // expectTheCorruptLogKept checks that broker 2 keeps the last record of corruptTheLastInSyncReplica.
-func (c *cluster) expectTheCorruptLogKept() {
-	c.t.Helper()
-	c.sleep(5 * time.Minute)
-	folders := c.lostFolders(2)
-	if len(folders) != 1 || !bytes.Contains(c.logIn(2, folders[0]), []byte("record 99")) {
-		c.t.Fatalf("the only copy of the later records is not in %v", c.foldersNamed(2, "t"))
+func expectTheCorruptLogKept(c *testbed.Cluster) {
+	c.Helper()
+	c.Sleep(5 * time.Minute)
+	folders := c.LostFolders(2)
+	if len(folders) != 1 || !bytes.Contains(c.LogIn(2, folders[0]), []byte("record 99")) {
+		c.Fatalf("the only copy of the later records is not in %v", c.FoldersNamed(2, "t"))
 	}
-	c.expectHealth(1, "records_lost")
+	c.ExpectHealth(1, "records_lost")
 }
 
 func TestACorruptReplicaThatMissedAnUncleanElectionKeepsItsRecords(t *testing.T) {
 	for _, written := range []int{0, 200} {
 		t.Run(fmt.Sprint(written, " new records"), func(t *testing.T) {
-			inPair(t, "1", func(c *cluster) {
-				c.corruptTheLastInSyncReplica()
-				c.stop(2)
-				c.begin(3)
-				must(t, c.elect(kadm.ElectLiveReplica, "t"))
-				c.batches("t", 0, 1000, written)
-				c.begin(2)
-				c.awaitISR("t", 2, 3)
-				c.expectTheCorruptLogKept()
+			inPair(t, "1", func(c *testbed.Cluster) {
+				corruptTheLastInSyncReplica(c)
+				c.Stop(2)
+				c.Begin(3)
+				testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
+				c.ProduceBatches("t", 0, 1000, written)
+				c.Begin(2)
+				c.AwaitISR("t", 2, 3)
+				expectTheCorruptLogKept(c)
 			})
 		})
 	}
 }
 
 func TestACorruptLogIsDeletedIfTheLeaderHasAllItsRecords(t *testing.T) {
-	inPair(t, "1", func(c *cluster) {
-		c.batches("t", 0, 0, 100)
-		c.sleep(3 * time.Second)
-		c.stop(2)
-		c.batches("t", 0, 100, 20)
-		segment := c.folderOf(2, "t", 0) + "/00000000000000000000.log"
-		must(t, vfs.WriteFileAtomic(c.members[2].disks.Files, segment, []byte("corrupt")))
-		c.begin(2)
-		c.awaitISR("t", 2, 3)
-		c.sleep(5 * time.Minute)
-		expectEqual(t, "directories", len(c.foldersNamed(2, "t")), 1)
-		c.expectHealth(1)
+	inPair(t, "1", func(c *testbed.Cluster) {
+		c.ProduceBatches("t", 0, 0, 100)
+		c.Sleep(3 * time.Second)
+		c.Stop(2)
+		c.ProduceBatches("t", 0, 100, 20)
+		segment := c.FolderOf(2, "t", 0) + "/00000000000000000000.log"
+		testbed.Must(t, vfs.WriteFileAtomic(c.Members[2].Disks.Files, segment, []byte("corrupt")))
+		c.Begin(2)
+		c.AwaitISR("t", 2, 3)
+		c.Sleep(5 * time.Minute)
+		testbed.ExpectEqual(t, "directories", len(c.FoldersNamed(2, "t")), 1)
+		c.ExpectHealth(1)
 	})
 }
 
 func TestAnUncleanElectionAfterAPowerLossAvoidsACorruptReplica(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.beginAt(command.Level9, 1, 2, 3)
-		c.createOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
-		sent := c.batches("t", 0, 0, 100)
-		c.sleep(5 * time.Second)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.flipByteOfT(1, inFirstRecord)
-		c.begin(1, 2, 3)
-		c.sleep(time.Minute)
-		must(t, c.elect(kadm.ElectLiveReplica, "t"))
-		c.inSync("t")
-		expectSame(t, c.read("t", 0, 0), sent)
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.BeginAt(command.Level9, 1, 2, 3)
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Sleep(5 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.FlipByteOfT(1, testbed.InFirstRecord)
+		c.Begin(1, 2, 3)
+		c.Sleep(time.Minute)
+		testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
+		c.AwaitInSync("t")
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 	})
 }

@@ -12,66 +12,68 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 // withCorruptSegment writes 60 batches of one record to topic t without uploading them. It then corrupts the first
 // batch on the first replica, and leaves the others stopped.
-func withCorruptSegment(t *testing.T, replicas []int, body func(c *cluster, sent []*kgo.Record)) {
-	besideController(t, []string{"firn.tier.checkpoint.interval.ms=2000"}, func(c *cluster) {
-		c.createOn(replicas, "t", tiered(map[string]string{
+func withCorruptSegment(t *testing.T, replicas []int, body func(c *testbed.Cluster, sent []*kgo.Record)) {
+	testbed.BesideController(t, []string{"firn.tier.checkpoint.interval.ms=2000"}, func(c *testbed.Cluster) {
+		c.CreateOn(replicas, "t", testbed.Tiered(map[string]string{
 			"remote.log.copy.disable": "true", "local.retention.ms": "-2", "min.insync.replicas": "1",
 		}))
-		client, sent := c.client(), numbered("t", 0, 0, 60, 1000)
+		client, sent := c.Client(), testbed.Numbered("t", 0, 0, 60, 1000)
 		for _, record := range sent {
-			c.produce(client, record)
+			c.Produce(client, record)
 		}
 		client.Close()
-		c.stop(replicas[1:]...)
-		c.stop(replicas[0])
-		files, name := c.members[replicas[0]].disks.Files, c.folderOf(replicas[0], "t", 0)+"/00000000000000000000.log"
-		data := try(vfs.ReadFile(files, name)).orFail(t)
+		c.Stop(replicas[1:]...)
+		c.Stop(replicas[0])
+		files, name := c.Members[replicas[0]].Disks.Files, c.FolderOf(replicas[0], "t", 0)+"/00000000000000000000.log"
+		data := testbed.Try(vfs.ReadFile(files, name)).OrFail(t)
 		data[70] ^= 1
-		must(t, vfs.WriteFileAtomic(files, name, data))
-		c.begin(replicas[0])
-		c.configure(4, "t", "remote.log.copy.disable=false", "firn.remote.roll.ms=2000")
+		testbed.Must(t, vfs.WriteFileAtomic(files, name, data))
+		c.Begin(replicas[0])
+		c.Configure(4, "t", "remote.log.copy.disable=false", "firn.remote.roll.ms=2000")
 		body(c, sent)
 	})
 }
 
 func TestACorruptSegmentOfTheOnlyReplicaIsReportedAndUploadsContinue(t *testing.T) {
-	withCorruptSegment(t, []int{1}, func(c *cluster, sent []*kgo.Record) {
+	withCorruptSegment(t, []int{1}, func(c *testbed.Cluster, sent []*kgo.Record) {
 		expectLoss := func(leader int, findings ...string) {
 			t.Helper()
-			c.sleep(10 * time.Second)
-			if code := c.fetchAt(leader, "", 0).ErrorCode; code != kerr.InvalidRecord.Code {
+			c.Sleep(10 * time.Second)
+			if code := c.FetchAt(leader, "", 0).ErrorCode; code != kerr.InvalidRecord.Code {
 				t.Errorf("a fetch of the lost offset returns %v", kerr.ErrorForCode(code))
 			}
-			expectSame(t, c.readTo("t", 0, 1, 60), sent[1:])
-			if said := c.expectHealth(4, findings...); !strings.Contains(said, "offsets 0 to 0 of t-0") {
+			testbed.ExpectSame(t, c.ReadTo("t", 0, 1, 60), sent[1:])
+			if said := c.ExpectHealth(4, findings...); !strings.Contains(said, "offsets 0 to 0 of t-0") {
 				t.Errorf("health says %s", said)
 			}
 		}
-		c.awaitUploadOfT()
+		c.AwaitUploadOfT()
 		expectLoss(1, "records_lost", "records_corrupt", "single_replicas")
-		c.crash(loseAllUnsynced, c.running()...)
-		c.wipe(1, 2, 3, 4)
-		report := c.restore(4, firn.RestoreOptions{})
+		c.Crash(machine.LoseAllUnsynced, c.Running()...)
+		c.Wipe(1, 2, 3, 4)
+		report := c.Restore(4, firn.RestoreOptions{})
 		if said := fmt.Sprint(report.Topics); !strings.Contains(said, "offsets [0, 1) are lost") {
 			t.Errorf("the restore reports %s", said)
 		}
-		c.begin(1, 2, 3, 4)
-		expectLoss(c.leaderOf("t", 0), "records_corrupt", "single_replicas")
+		c.Begin(1, 2, 3, 4)
+		expectLoss(c.LeaderOf("t", 0), "records_corrupt", "single_replicas")
 	})
 }
 
 func TestNothingOfACorruptSegmentIsGivenUpWhileAnotherReplicaIsDown(t *testing.T) {
-	withCorruptSegment(t, []int{1, 2}, func(c *cluster, sent []*kgo.Record) {
-		if c.sleep(5 * time.Minute); c.tierOfT().End != 0 {
-			t.Fatalf("the partition is uploaded up to offset %d", c.tierOfT().End)
+	withCorruptSegment(t, []int{1, 2}, func(c *testbed.Cluster, sent []*kgo.Record) {
+		if c.Sleep(5 * time.Minute); c.TierOfT().End != 0 {
+			t.Fatalf("the partition is uploaded up to offset %d", c.TierOfT().End)
 		}
-		c.begin(2)
-		c.awaitUploadOfT()
-		expectSame(t, c.readTo("t", 0, 0, 60), sent)
+		c.Begin(2)
+		c.AwaitUploadOfT()
+		testbed.ExpectSame(t, c.ReadTo("t", 0, 0, 60), sent)
 	})
 }

@@ -11,38 +11,41 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // What one broker has answered to be there every other one knows, however long the metadata takes to it.
 func TestATopicIsKnownToEveryBrokerOnceItIsCreated(t *testing.T) {
-	inCluster(t, 31, 3, []string{"auto.create.topics.enable=false"}, func(c *cluster) {
-		c.begin(1, 2, 3)
+	testbed.InCluster(t, 31, 3, []string{"auto.create.topics.enable=false"}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
 		for _, pair := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
-			c.network.Delay(host(pair[0]), host(pair[1]), 20*time.Millisecond)
+			c.Network.Delay(testbed.HostName(pair[0]), testbed.HostName(pair[1]), 20*time.Millisecond)
 		}
-		operators := map[int]*operator{}
-		for _, id := range c.running() {
-			operators[id] = c.operator(id)
+		operators := map[int]*testbed.Operator{}
+		for _, id := range c.Running() {
+			operators[id] = c.Operator(id)
 		}
 		for number, about := range aboutTopics {
 			for creator, o := range operators {
 				topic := fmt.Sprintf("t%d-%d", number, creator)
-				outcome := o.change(topicChange{kind: createTopic, topic: topic, partitions: 3, value: "1000000"})
-				if outcome != (topicOutcome{}) {
+				outcome := o.Change(testbed.TopicChange{Kind: testbed.CreateTopic, Topic: topic, Partitions: 3, Value: "1000000"})
+				if outcome != (testbed.TopicOutcome{}) {
 					t.Fatalf("node %d creates %s: %v", creator, topic, outcome)
 				}
 				if number == 0 {
 					for id, other := range operators {
-						if all := try(other.metadata()).orFail(t); !strings.Contains(all, "topic "+topic+" ") {
+						if all := testbed.Try(other.Metadata()).OrFail(t); !strings.Contains(all, "topic "+topic+" ") {
 							t.Errorf("node %d does not list %s, created by way of node %d", id, topic, creator)
 						}
 					}
 				}
-				made := o.describe(topic)
+				made := o.Describe(topic)
 				for partition := range made.Partitions {
 					asked := int(made.Partitions[partition].Leader)
 					request := about(topic, made.TopicID, int32(partition))
-					answer := try(ask[kmsg.Response](operators[asked], request)).orFail(t)
+					answer := testbed.Try(testbed.Ask[kmsg.Response](operators[asked], request)).OrFail(t)
 					if text := fmt.Sprintf("%+v", answer); saysUnknown.MatchString(text) {
 						t.Errorf("node %d is asked about %s-%d, created by way of node %d: %T%s",
 							asked, topic, partition, creator, answer, text)
@@ -55,16 +58,16 @@ func TestATopicIsKnownToEveryBrokerOnceItIsCreated(t *testing.T) {
 
 // A broker that has lost the controller goes on telling clients what it knows, and says why it changes nothing.
 func TestABrokerWithoutAControllerAnswersFromWhatItKnows(t *testing.T) {
-	inCluster(t, 32, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.create(3, "known")
-		c.crash(loseNothing, 1, 2)
-		o := c.operator(3)
+	testbed.InCluster(t, 32, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.Create(3, "known")
+		c.Crash(machine.LoseNothing, 1, 2)
+		o := c.Operator(3)
 		took := func(request kmsg.Request) (text string, took time.Duration) {
 			start := time.Now()
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			answer := try(o.client.SeedBrokers()[0].Request(ctx, request)).orFail(t)
+			answer := testbed.Try(o.Client.SeedBrokers()[0].Request(ctx, request)).OrFail(t)
 			return fmt.Sprintf("%+v", answer), time.Since(start)
 		}
 		for _, limit := range []time.Duration{3 * time.Second, time.Second, time.Second} { // the first waits for an election
@@ -89,21 +92,10 @@ func TestABrokerWithoutAControllerAnswersFromWhatItKnows(t *testing.T) {
 // saysUnknown finds UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER and UNKNOWN_TOPIC_ID in an answer.
 var saysUnknown = regexp.MustCompile(`ErrorCode:(3|6|100)\b`)
 
-// describe is what a node tells of a topic.
-func (o *operator) describe(topic string) kmsg.MetadataResponseTopic {
-	o.c.t.Helper()
-	request := metadataByName(topic, [16]byte{}, 0)
-	return try(ask[*kmsg.MetadataResponse](o, request)).orFail(o.c.t).Topics[0]
-}
-
-func metadataByName(topic string, _ [16]byte, _ int32) kmsg.Request {
-	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
-}
-
 // aboutTopics are requests for the leader of a partition that fail where it does not know the topic.
 var aboutTopics = []func(topic string, id [16]byte, partition int32) kmsg.Request{
-	metadataByName, // behind a look at all topics
-	metadataByName,
+	testbed.MetadataByName, // behind a look at all topics
+	testbed.MetadataByName,
 	func(_ string, id [16]byte, _ int32) kmsg.Request {
 		return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: id}}}
 	},

@@ -9,6 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // A replica that copies a compacted log, or starts where the bucket ends, knows where an epoch started whose first
@@ -17,29 +20,29 @@ func TestLeaderEpochsStartAtTheSameOffsetOnAReplicaThatCopiedACompactedLog(t *te
 	for _, remote := range []string{"false", "true"} {
 		t.Run("remote storage "+remote, func(t *testing.T) {
 			settings := []string{"log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false"}
-			besideController(t, settings, func(c *cluster) {
-				c.createOn([]int{1, 2, 3}, "t", compacted(map[string]string{
+			testbed.BesideController(t, settings, func(c *testbed.Cluster) {
+				c.CreateOn([]int{1, 2, 3}, "t", testbed.Compacted(map[string]string{
 					"remote.storage.enable": remote, "min.insync.replicas": "1", "local.retention.ms": "1",
 				}))
-				client := c.client()
-				c.produce(client, &kgo.Record{Topic: "t", Key: []byte("account"), Value: []byte("of epoch 0")})
-				c.stop(3)
-				c.stop(1)
+				client := c.Client()
+				c.Produce(client, &kgo.Record{Topic: "t", Key: []byte("account"), Value: []byte("of epoch 0")})
+				c.Stop(3)
+				c.Stop(1)
 				for i := range 100 {
-					c.produce(client, &kgo.Record{Topic: "t", Key: []byte("counter"), Value: fmt.Appendf(nil, "%100d", i)})
+					c.Produce(client, &kgo.Record{Topic: "t", Key: []byte("counter"), Value: fmt.Appendf(nil, "%100d", i)})
 				}
-				c.sleep(10 * time.Minute) // local retention deletes what is in the bucket
-				c.begin(3)
-				c.awaitISR("t", 2, 3)
-				c.sleep(time.Minute)
-				c.crash(loseNothing, 3)
-				c.begin(3)
-				c.awaitISR("t", 2, 3)
-				c.stop(2)
-				c.within(time.Minute, "broker 3 leads", func() bool { return c.leaderOf("t", 0) == 3 })
+				c.Sleep(10 * time.Minute) // local retention deletes what is in the bucket
+				c.Begin(3)
+				c.AwaitISR("t", 2, 3)
+				c.Sleep(time.Minute)
+				c.Crash(machine.LoseNothing, 3)
+				c.Begin(3)
+				c.AwaitISR("t", 2, 3)
+				c.Stop(2)
+				c.Within(time.Minute, "broker 3 leads", func() bool { return c.LeaderOf("t", 0) == 3 })
 
 				request := kadm.OffsetForLeaderEpochRequest{"t": {0: 0}}
-				end := try(c.admin().OffsetForLeaderEpoch(c.context(), request)).orFail(t)["t"][0]
+				end := testbed.Try(c.Admin().OffsetForLeaderEpoch(c.Ctx(), request)).OrFail(t)["t"][0]
 				if end.Err != nil || end.EndOffset != 1 {
 					t.Errorf("epoch 0 has one record, and ends at %+v", end)
 				}

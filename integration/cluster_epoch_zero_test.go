@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -14,35 +15,35 @@ import (
 func TestALeaderGivesUpOtherRecordsThanTheBucketHas(t *testing.T) {
 	for name, restarts := range map[string]bool{"of epoch 0": false, "of a later epoch": true} {
 		t.Run(name, func(t *testing.T) {
-			besideController(t, nil, func(c *cluster) {
-				c.createOn([]int{1, 2}, "t", tiered(map[string]string{
+			testbed.BesideController(t, nil, func(c *testbed.Cluster) {
+				c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{
 					"unclean.leader.election.enable": "true", "local.retention.ms": "-2",
 				}))
 				leads := func(id int) {
-					c.within(time.Minute, "the one that runs leads", func() bool { return c.leaderOf("t", 0) == id })
+					c.Within(time.Minute, "the one that runs leads", func() bool { return c.LeaderOf("t", 0) == id })
 				}
-				c.stop(2)
+				c.Stop(2)
 				if restarts {
-					c.restart(1)
+					c.Restart(1)
 					leads(1)
 				}
 				refuse := objectstore.Refuse()
-				c.breakBucket(&refuse)
-				first := c.batches("t", 0, 0, 300)
-				c.stop(1)
-				c.begin(2)
+				c.BreakBucket(&refuse)
+				first := c.ProduceBatches("t", 0, 0, 300)
+				c.Stop(1)
+				c.Begin(2)
 				leads(2)
-				c.batches("t", 0, 1000, 400)
-				c.stop(2)
-				c.breakBucket(nil)
-				c.begin(1)
+				c.ProduceBatches("t", 0, 1000, 400)
+				c.Stop(2)
+				c.BreakBucket(nil)
+				c.Begin(1)
 				leads(1)
-				c.sleep(time.Minute)
-				remote := c.offsetAt("t", 0, latestTiered) + 1
-				c.stop(1)
-				c.begin(2)
+				c.Sleep(time.Minute)
+				remote := c.OffsetAt("t", 0, testbed.LatestTiered) + 1
+				c.Stop(1)
+				c.Begin(2)
 				leads(2)
-				got := c.readTo("t", 0, 0, remote)
+				got := c.ReadTo("t", 0, 0, remote)
 				if remote == 0 || string(got[0].Key) != string(first[0].Key) {
 					t.Errorf("the bucket has %q at offset 0, and all below %d. The leader gives %q", first[0].Key, remote, got[0].Key)
 				}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -21,103 +23,96 @@ import (
 // gapCommits are committed offsets that give a topic its ceiling. No index reaches across the second gap.
 var gapCommits = []int64{40, 1 << 33}
 
-func (c *cluster) ceilingOf(name string) int64 {
-	if topic, found := c.inspect(4).Image().Topic(name); found && topic.Partitions[0].Tier != nil {
-		return topic.Partitions[0].Tier.Ceiling
-	}
-	return 0
-}
-
 // loseByUndo makes t lose what a function writes.
-func (c *cluster) loseByUndo(topic string, write func()) {
-	for _, id := range c.running() {
-		c.members[id].bucket.SetRules(objectstore.Rule{When: segmentPuts(), Then: objectstore.Refuse()})
+func loseByUndo(c *testbed.Cluster, topic string, write func()) {
+	for _, id := range c.Running() {
+		c.Members[id].Bucket.SetRules(objectstore.Rule{When: testbed.SegmentPuts(), Then: objectstore.Refuse()})
 	}
 	write()
-	c.deleteTopic(topic)
-	c.undoTopic(topic, `{"accept_loss":true}`)
-	c.breakBucket(nil)
-	c.sleep(5 * time.Second)
+	c.DeleteTopic(topic)
+	c.UndoTopic(topic, `{"accept_loss":true}`)
+	c.BreakBucket(nil)
+	c.Sleep(5 * time.Second)
 }
 
 // withGap runs a test on t, which has kept 20 of 40 records.
-func withGap(t *testing.T, body func(c *cluster, kept []*kgo.Record, ceiling int64)) {
+func withGap(t *testing.T, body func(c *testbed.Cluster, kept []*kgo.Record, ceiling int64)) {
 	for _, committed := range gapCommits {
 		t.Run(fmt.Sprint(committed), func(t *testing.T) {
-			withFastTier(t, nil, func(c *cluster) {
-				kept := c.batches("t", 0, 0, 20)
-				c.awaitUploadOfT()
-				c.loseByUndo("t", func() {
-					c.batches("t", 0, 20, 20)
-					c.standsAt("g", "t", committed)
+			withFastTier(t, nil, func(c *testbed.Cluster) {
+				kept := c.ProduceBatches("t", 0, 0, 20)
+				c.AwaitUploadOfT()
+				loseByUndo(c, "t", func() {
+					c.ProduceBatches("t", 0, 20, 20)
+					c.CommitOffsets("g", "t", committed)
 				})
-				expectEqual(t, "ceiling", c.ceilingOf("t"), committed+checkpoint.MinMargin)
-				body(c, kept, c.ceilingOf("t"))
+				testbed.ExpectEqual(t, "ceiling", c.CeilingOf("t"), committed+checkpoint.MinMargin)
+				body(c, kept, c.CeilingOf("t"))
 			})
 		})
 	}
 }
 
-func (c *cluster) readerAt(offset int64) *kgo.Client {
-	return c.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(offset)}}),
+func readerAt(c *testbed.Cluster, offset int64) *kgo.Client {
+	return c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(offset)}}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 }
 
-func (c *cluster) expectPolled(reader *kgo.Client, want []*kgo.Record) {
-	c.t.Helper()
+func expectPolled(c *testbed.Cluster, reader *kgo.Client, want []*kgo.Record) {
+	c.Helper()
 	defer reader.Close()
 	var got []*kgo.Record
-	for ctx := c.context(); len(got) < len(want); {
+	for ctx := c.Ctx(); len(got) < len(want); {
 		fetches := reader.PollFetches(ctx)
-		must(c.t, fetches.Err())
+		c.Must(fetches.Err())
 		got = append(got, fetches.Records()...)
 	}
-	expectSame(c.t, got, want)
+	testbed.ExpectSame(c.T, got, want)
 }
 
 func TestAReaderWithAStoredOffsetGetsEveryNewRecordAfterALossyUndo(t *testing.T) {
-	withGap(t, func(c *cluster, kept []*kgo.Record, ceiling int64) {
-		reader := c.readerAt(40)
-		c.sleep(5 * time.Second)
-		expectEqual(c.t, "end before the first new record", c.endOf("t", 0), 20)
-		c.expectOffset("g", "t", 20)
-		leader := int(c.partition("t").Leader)
-		expectEqual(c.t, "above the ceiling", c.fetchAt(leader, "", ceiling+1).ErrorCode, kerr.OffsetOutOfRange.Code)
-		c.crash(loseAllUnsynced, leader) // the ceiling outlives its first leader
-		c.begin(leader)
-		c.sleep(30 * time.Second)
-		added := c.batches("t", 0, 20, 60)
-		expectEqual(c.t, "first new offset", added[0].Offset, ceiling)
-		c.expectPolled(reader, added)
+	withGap(t, func(c *testbed.Cluster, kept []*kgo.Record, ceiling int64) {
+		reader := readerAt(c, 40)
+		c.Sleep(5 * time.Second)
+		testbed.ExpectEqual(c.T, "end before the first new record", c.EndOf("t", 0), 20)
+		c.ExpectOffset("g", "t", 20)
+		leader := int(c.Partition("t").Leader)
+		testbed.ExpectEqual(c.T, "above the ceiling", c.FetchAt(leader, "", ceiling+1).ErrorCode, kerr.OffsetOutOfRange.Code)
+		c.Crash(machine.LoseAllUnsynced, leader) // the ceiling outlives its first leader
+		c.Begin(leader)
+		c.Sleep(30 * time.Second)
+		added := c.ProduceBatches("t", 0, 20, 60)
+		testbed.ExpectEqual(c.T, "first new offset", added[0].Offset, ceiling)
+		expectPolled(c, reader, added)
 
-		c.awaitUploadOfT()
-		expectEqual(c.t, "ceiling after the upload", c.ceilingOf("t"), 0)
-		replicas := c.partition("t").Replicas
+		c.AwaitUploadOfT()
+		testbed.ExpectEqual(c.T, "ceiling after the upload", c.CeilingOf("t"), 0)
+		replicas := c.Partition("t").Replicas
 		other := slices.DeleteFunc([]int32{1, 2, 3, 4}, func(id int32) bool { return slices.Contains(replicas, id) })[0]
-		c.moveReplicas("t", 0, other) // which reads from the bucket
-		c.awaitReplicas("t", 0, other)
-		c.expectPolled(c.readerAt(0), slices.Concat(kept, added))
-		c.expectPolled(c.readerAt(ceiling-1), added)
+		c.MoveReplicas("t", 0, other) // which reads from the bucket
+		c.AwaitReplicas("t", 0, other)
+		expectPolled(c, readerAt(c, 0), slices.Concat(kept, added))
+		expectPolled(c, readerAt(c, ceiling-1), added)
 	})
 }
 
 func TestEveryReplicaStartsTheNewEpochBeforeTheGap(t *testing.T) {
-	withGap(t, func(c *cluster, kept []*kgo.Record, _ int64) {
-		c.breakBucket(new(objectstore.Refuse()))
-		added := c.batches("t", 0, 20, 20)
-		c.breakBucket(nil)
-		c.configure(4, "t", "remote.log.copy.disable=true", "local.retention.ms=-2")
-		c.moveReplicas("t", 0, 1, 2, 3) // a new follower starts at the remote end
-		c.awaitReplicas("t", 0, 1, 2, 3)
-		c.sleep(5 * time.Second)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.begin(1, 2, 3)
-		c.sleep(time.Minute)
-		c.expectPolled(c.readerAt(0), slices.Concat(kept, added))
+	withGap(t, func(c *testbed.Cluster, kept []*kgo.Record, _ int64) {
+		c.BreakBucket(new(objectstore.Refuse()))
+		added := c.ProduceBatches("t", 0, 20, 20)
+		c.BreakBucket(nil)
+		c.Configure(4, "t", "remote.log.copy.disable=true", "local.retention.ms=-2")
+		c.MoveReplicas("t", 0, 1, 2, 3) // a new follower starts at the remote end
+		c.AwaitReplicas("t", 0, 1, 2, 3)
+		c.Sleep(5 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.Sleep(time.Minute)
+		expectPolled(c, readerAt(c, 0), slices.Concat(kept, added))
 		for id := 1; id <= 3; id++ {
-			for _, replica := range c.inspect(id).Replicas() {
+			for _, replica := range c.Inspect(id).Replicas() {
 				if replica.Topic == "t" {
-					expectEqual(c.t, "start of the second epoch", replica.Epochs()[1].StartOffset, 20)
+					testbed.ExpectEqual(c.T, "start of the second epoch", replica.Epochs()[1].StartOffset, 20)
 				}
 			}
 		}
@@ -125,39 +120,39 @@ func TestEveryReplicaStartsTheNewEpochBeforeTheGap(t *testing.T) {
 }
 
 func TestDeleteRecordsAndRetentionPassAGap(t *testing.T) {
-	withGap(t, func(c *cluster, _ []*kgo.Record, ceiling int64) {
-		c.configure(4, "t", "firn.undo.ms=0")
-		added := c.batches("t", 0, 20, 20)
-		must(c.t, c.deleteBelow(ceiling-5))
-		expectEqual(c.t, "log start offset", c.offsetAt("t", 0, earliest), ceiling-5)
-		c.awaitUploadOfT()
-		c.moveReplicas("t", 0, 1, 2, 3)
-		c.awaitReplicas("t", 0, 1, 2, 3)
-		c.expectPolled(c.readerAt(ceiling-5), added)
-		c.configure(4, "t", "retention.ms=1000")
-		c.sleep(11 * time.Minute)
-		expectEqual(c.t, "log start offset after retention", c.offsetAt("t", 0, earliest), ceiling+20)
+	withGap(t, func(c *testbed.Cluster, _ []*kgo.Record, ceiling int64) {
+		c.Configure(4, "t", "firn.undo.ms=0")
+		added := c.ProduceBatches("t", 0, 20, 20)
+		c.Must(c.DeleteBelow(ceiling - 5))
+		testbed.ExpectEqual(c.T, "log start offset", c.OffsetAt("t", 0, testbed.Earliest), ceiling-5)
+		c.AwaitUploadOfT()
+		c.MoveReplicas("t", 0, 1, 2, 3)
+		c.AwaitReplicas("t", 0, 1, 2, 3)
+		expectPolled(c, readerAt(c, ceiling-5), added)
+		c.Configure(4, "t", "retention.ms=1000")
+		c.Sleep(11 * time.Minute)
+		testbed.ExpectEqual(c.T, "log start offset after retention", c.OffsetAt("t", 0, testbed.Earliest), ceiling+20)
 	})
 }
 
 func TestTheRegistryWritesAcrossAGap(t *testing.T) {
-	withFastTier(t, nil, func(c *cluster) {
-		c.createOn([]int{1}, schemasTopic,
+	withFastTier(t, nil, func(c *testbed.Cluster) {
+		c.CreateOn([]int{1}, testbed.SchemasTopic,
 			map[string]string{"remote.storage.enable": "true", "cleanup.policy": "compact"})
-		c.serveRegistry(3)
-		c.restart(3)
-		c.registersAs(3, "a", 1)
-		c.sleep(time.Minute)
-		c.loseByUndo(schemasTopic, func() {
-			c.registersAs(3, "lost", 2)
-			c.configure(4, schemasTopic, "firn.registry.managed=false")
+		c.ServeRegistry(3)
+		c.Restart(3)
+		c.RegistersAs(3, "a", 1)
+		c.Sleep(time.Minute)
+		loseByUndo(c, testbed.SchemasTopic, func() {
+			c.RegistersAs(3, "lost", 2)
+			c.Configure(4, testbed.SchemasTopic, "firn.registry.managed=false")
 		})
-		c.expectSubjects(3, "a")
+		c.ExpectSubjects(3, "a")
 		for _, name := range []string{"b", "c"} {
-			try(c.tryRegister(3, name)).orFail(t)
+			testbed.Try(c.TryRegister(3, name)).OrFail(t)
 		}
-		c.expectSubjects(3, "a", "b", "c")
-		if end := c.endOf(schemasTopic, 0); end < checkpoint.MinMargin {
+		c.ExpectSubjects(3, "a", "b", "c")
+		if end := c.EndOf(testbed.SchemasTopic, 0); end < checkpoint.MinMargin {
 			t.Errorf("the topic ends at offset %d", end)
 		}
 	})
@@ -168,37 +163,37 @@ func TestAGapIsCompactedMergedVerifiedAndReadInBulk(t *testing.T) {
 		for _, policy := range []string{"delete", "compact"} {
 			t.Run(fmt.Sprint(committed, policy), func(t *testing.T) {
 				run(t, 1, nil, func(s *scenario) {
-					s.createTopic("t", 1, tiered(map[string]string{
+					s.CreateTopic("t", 1, testbed.Tiered(map[string]string{
 						"cleanup.policy": policy, "min.cleanable.dirty.ratio": "0.01", "firn.remote.roll.ms": "1000",
 					}))
-					client := s.client()
+					client := s.Client()
 					write := func(key int) []*kgo.Record {
-						records := numbered("t", 0, key, 1, 100)
-						s.produce(client, records...)
-						s.sleep(3 * time.Second)
+						records := testbed.Numbered("t", 0, key, 1, 100)
+						s.Produce(client, records...)
+						s.Sleep(3 * time.Second)
 						return records
 					}
 					sent := slices.Concat(write(0), write(1))
-					s.bucket.SetRules(objectstore.Rule{When: segmentPuts(), Then: objectstore.Refuse()})
+					s.bucket.SetRules(objectstore.Rule{When: testbed.SegmentPuts(), Then: objectstore.Refuse()})
 					write(2)
 					offsets := kadm.Offsets{}
 					offsets.AddOffset("t", 0, committed, -1)
-					must(t, try(s.admin().CommitOffsets(s.context(), "g", offsets)).orFail(t).Error())
-					try(s.admin().DeleteTopic(s.context(), "t")).orFail(t)
+					testbed.Must(t, testbed.Try(s.Admin().CommitOffsets(s.Ctx(), "g", offsets)).OrFail(t).Error())
+					testbed.Try(s.Admin().DeleteTopic(s.Ctx(), "t")).OrFail(t)
 					status, body := s.send(http.MethodPost, view.PathUndoTopic+"/t", `{"accept_loss":true}`)
-					expectEqual(t, body, status, http.StatusOK)
+					testbed.ExpectEqual(t, body, status, http.StatusOK)
 					s.bucket.SetRules()
-					client = s.client()
+					client = s.Client()
 					for key := range 20 {
 						sent = append(sent, write(1+key)...)
 					}
-					if s.sleep(2 * time.Hour); policy == "compact" {
+					if s.Sleep(2 * time.Hour); policy == "compact" {
 						sent = slices.Delete(sent, 1, 2)
 					}
-					expectSame(t, s.everything("t", 0), sent)
-					read := try(s.bulkRead(s.snapshotOf(s.pinned(view.PinRequest{Topic: "t"})), true)).orFail(t)
-					expectEqual(t, "records of a bulk read", read, printedRecords(sent))
-					expectEqual(t, "findings", len(s.verified("depth=data").Findings), 0)
+					testbed.ExpectSame(t, s.everything("t", 0), sent)
+					read := testbed.Try(s.bulkRead(s.snapshotOf(s.pinned(view.PinRequest{Topic: "t"})), true)).OrFail(t)
+					testbed.ExpectEqual(t, "records of a bulk read", read, printedRecords(sent))
+					testbed.ExpectEqual(t, "findings", len(s.verified("depth=data").Findings), 0)
 				})
 			})
 		}

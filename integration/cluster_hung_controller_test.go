@@ -8,56 +8,59 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestLeadersAreElectedWhileTheControllersLogDiskHangs(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.logSyncs = time.Millisecond
-		c.begin(1, 2, 3, 4, 5)
-		controller := c.controller()
-		others := c.others(controller, 4, 5)
-		c.createOn([]int{5, others[0], others[1]}, "t", map[string]string{"min.insync.replicas": "2"})
-		c.batches("t", 0, 0, 20)
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.LogSyncs = time.Millisecond
+		c.Begin(1, 2, 3, 4, 5)
+		controller := c.Controller()
+		others := c.Others(controller, 4, 5)
+		c.CreateOn([]int{5, others[0], others[1]}, "t", map[string]string{"min.insync.replicas": "2"})
+		c.ProduceBatches("t", 0, 0, 20)
 		const hangs = 5 * time.Minute
-		c.slow(controller, hangs)
-		defer c.sleep(hangs)
-		defer c.slow(controller, 0)
-		ctx, cancel := patient()
+		slow(c, controller, hangs)
+		defer c.Sleep(hangs)
+		defer slow(c, controller, 0)
+		ctx, cancel := testbed.RequestContext()
 		defer cancel()
-		_, _ = kadm.NewClient(c.clientOf(5)).CreateTopics(ctx, 5, 3, nil, "new") // the controller's broker has to make a log
-		c.crash(loseNothing, 4)                                                  // the registrar proposes one more command, and waits
-		c.sleep(20 * time.Second)
-		c.crash(loseNothing, 5)
-		c.sleep(3 * time.Minute)
-		if p := c.operator(others[0]).describe("t").Partitions[0]; p.Leader == 5 {
+		_, _ = kadm.NewClient(c.ClientOf(5)).CreateTopics(ctx, 5, 3, nil, "new") // the controller's broker has to make a log
+		c.Crash(machine.LoseNothing, 4)                                          // the registrar proposes one more command, and waits
+		c.Sleep(20 * time.Second)
+		c.Crash(machine.LoseNothing, 5)
+		c.Sleep(3 * time.Minute)
+		if p := c.Operator(others[0]).Describe("t").Partitions[0]; p.Leader == 5 {
 			t.Errorf("three minutes after broker 5 was killed, broker %d leads and %v are in sync", p.Leader, p.ISR)
 		}
 	})
 }
 
 func TestLeadersAreElectedWhileTheControllerOpensItsLogs(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.logSyncs = time.Millisecond
-		c.begin(1, 2, 3)
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.LogSyncs = time.Millisecond
+		c.Begin(1, 2, 3)
 		const takes = 2 * time.Minute // as the recovery of large logs does
 		for range 20 {
-			killed := c.controller()
-			others := c.others(killed)
+			killed := c.Controller()
+			others := c.Others(killed)
 			topic := "t" + time.Now().Format("150405")
-			c.createOn([]int{killed, others[0], others[1]}, topic, map[string]string{"min.insync.replicas": "2"})
-			c.batches(topic, 0, 0, 20)
-			c.crash(loseNothing, killed)
-			c.slow(killed, takes)
-			c.start(killed) // at once, as systemd does
-			c.sleep(takes / 2)
-			p := c.partitionsBy(others[0], topic)[0]
-			c.slow(killed, 0)
-			c.sleep(takes)
-			c.ready()
+			c.CreateOn([]int{killed, others[0], others[1]}, topic, map[string]string{"min.insync.replicas": "2"})
+			c.ProduceBatches(topic, 0, 0, 20)
+			c.Crash(machine.LoseNothing, killed)
+			slow(c, killed, takes)
+			c.Start(killed) // at once, as systemd does
+			c.Sleep(takes / 2)
+			p := c.PartitionsBy(others[0], topic)[0]
+			slow(c, killed, 0)
+			c.Sleep(takes)
+			c.Ready()
 			if p.Leader == int32(killed) {
 				t.Fatalf("a minute after node %d was killed it still opens its logs, and nobody has taken over: %+v", killed, p)
 			}
-			c.inSync(topic)
+			c.AwaitInSync(topic)
 		}
 	})
 }
@@ -65,40 +68,40 @@ func TestLeadersAreElectedWhileTheControllerOpensItsLogs(t *testing.T) {
 // A node that opens its logs votes, and may be elected. It serves no admin requests yet, so it must not stay controller,
 // also if it is elected again soon after it has handed over.
 func TestTopicsAreCreatedWhileAVoterOpensItsLogs(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createReplicated("t", 1)
-		c.batches("t", 0, 0, 20)
-		c.crash(loseNothing, 3)
-		hung := &hungDisks{}
-		hung.set(true, false)
-		defer hung.set(false, false)
-		c.member(3).hung = hung
-		c.start(3)
-		c.createTopicsWithoutNode3()
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		createReplicated(c, "t", 1)
+		c.ProduceBatches("t", 0, 0, 20)
+		c.Crash(machine.LoseNothing, 3)
+		hung := &testbed.HungDisks{}
+		hung.Set(true, false)
+		defer hung.Set(false, false)
+		c.Member(3).Hung = hung
+		c.Start(3)
+		createTopicsWithoutNode3(c)
 	})
 }
 
 // The logs are open, and the registration waits for the log of a new replica.
 func TestTopicsAreCreatedWhileAVotersDiskHangsDuringItsRegistration(t *testing.T) {
-	inSickCluster(t, 2, func(c *cluster) {
-		c.crash(loseNothing, 3)
-		c.sleep(time.Minute)
-		c.createOn([]int{1, 2, 3}, "t", nil)
-		c.member(3).hung.set(true, false)
-		c.start(3)
-		c.createTopicsWithoutNode3()
+	inSickCluster(t, 2, func(c *testbed.Cluster) {
+		c.Crash(machine.LoseNothing, 3)
+		c.Sleep(time.Minute)
+		c.CreateOn([]int{1, 2, 3}, "t", nil)
+		c.Member(3).Hung.Set(true, false)
+		c.Start(3)
+		createTopicsWithoutNode3(c)
 	})
 }
 
 // createTopicsWithoutNode3 creates a topic after each of ten elections between node 3 and one other.
-func (c *cluster) createTopicsWithoutNode3() {
+func createTopicsWithoutNode3(c *testbed.Cluster) {
 	for round := range 10 {
-		c.sleep(10 * time.Second)
-		c.create(1, fmt.Sprint("new-", round))
-		controller := c.controllerOf(1)
-		c.crash(loseNothing, controller)
-		c.sleep(10 * time.Second)
-		c.begin(controller)
+		c.Sleep(10 * time.Second)
+		c.Create(1, fmt.Sprint("new-", round))
+		controller := c.ControllerOf(1)
+		c.Crash(machine.LoseNothing, controller)
+		c.Sleep(10 * time.Second)
+		c.Begin(controller)
 	}
 }

@@ -11,24 +11,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Only broker 2 has the listener, as during the rolling restart that adds it.
 func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.member(2).settings = []string{
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Member(2).Settings = []string{
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,NEW:PLAINTEXT",
 			"listeners=PLAINTEXT://n2:9092,NEW://n2:9094", "advertised.listeners=PLAINTEXT://n2:9092,NEW://n2:9094",
 		}
-		c.begin(1, 2, 3)
-		c.createOn([]int{3, 2}, "t", nil)
-		o := &operator{c: c, number: 2, client: c.client(kgo.SeedBrokers("n2:9094"))}
-		defer o.client.Close()
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{3, 2}, "t", nil)
+		o := &testbed.Operator{C: c, Number: 2, Client: c.Client(kgo.SeedBrokers("n2:9094"))}
+		defer o.Client.Close()
 
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{{Topic: new("t")}}
-		metadata := try(ask[*kmsg.MetadataResponse](o, request)).orFail(t)
+		metadata := testbed.Try(testbed.Ask[*kmsg.MetadataResponse](o, request)).OrFail(t)
 		if b := metadata.Brokers; len(b) != 1 || b[0].NodeID != 2 || b[0].Port != 9094 || metadata.ControllerID != 2 {
 			t.Errorf("Metadata has the brokers %+v and controller %d", b, metadata.ControllerID)
 		}
@@ -36,7 +37,7 @@ func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
 			fmt.Sprint(p.OfflineReplicas) != "[3]" {
 			t.Errorf("Metadata has the partition %+v", p)
 		}
-		described := try(ask[*kmsg.DescribeClusterResponse](o, kmsg.NewPtrDescribeClusterRequest())).orFail(t)
+		described := testbed.Try(testbed.Ask[*kmsg.DescribeClusterResponse](o, kmsg.NewPtrDescribeClusterRequest())).OrFail(t)
 		if b := described.Brokers; len(b) != 1 || b[0].NodeID != 2 || described.ControllerID != 2 {
 			t.Errorf("DescribeCluster has the brokers %+v and controller %d", b, described.ControllerID)
 		}
@@ -44,7 +45,7 @@ func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorKeys = []string{"a", "b"} // in both partitions, which have different leaders
 		unavailable := 0
-		for _, found := range try(ask[*kmsg.FindCoordinatorResponse](o, find)).orFail(t).Coordinators {
+		for _, found := range testbed.Try(testbed.Ask[*kmsg.FindCoordinatorResponse](o, find)).OrFail(t).Coordinators {
 			if found.ErrorCode == int16(kafka.CoordinatorNotAvailable) {
 				unavailable++
 			} else if found.NodeID != 2 {
@@ -63,7 +64,7 @@ func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
 			Topic: "t", TopicID: metadata.Topics[0].TopicID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: builder.Build()}},
 		}}
-		produced := try(ask[*kmsg.ProduceResponse](o, produce)).orFail(t)
+		produced := testbed.Try(testbed.Ask[*kmsg.ProduceResponse](o, produce)).OrFail(t)
 		code := produced.Topics[0].Partitions[0].ErrorCode
 		if code != int16(kafka.NotLeaderOrFollower) || len(produced.Brokers) > 0 {
 			t.Errorf("Produce returns %v and the endpoints %+v", kafka.Errno(code), produced.Brokers)
@@ -73,10 +74,10 @@ func TestBrokersWithoutTheClientsListenerAreLeftOut(t *testing.T) {
 
 // The free space of the controller says nothing about the brokers that get the partitions.
 func TestAControllerWithAFullDiskCreatesTopicsOnOtherBrokers(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.member(1).disks.Files.SetFreeBytes(1 << 10)
-		c.createOn([]int{2, 3}, "t", nil)
-		c.batches("t", 0, 0, 1)
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.Member(1).Disks.Files.SetFreeBytes(1 << 10)
+		c.CreateOn([]int{2, 3}, "t", nil)
+		c.ProduceBatches("t", 0, 0, 1)
 	})
 }

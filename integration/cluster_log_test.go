@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // warnings keeps what nodes log that an operator should look at, or that is not true.
@@ -49,19 +51,19 @@ func (w *warnings) expect(t *testing.T, words ...string) {
 
 // What happens each time that nodes start and join is no warning.
 func TestNodesThatComeAndGoWarnOfNothing(t *testing.T) {
-	inCluster(t, 9, 3, nil, func(c *cluster) {
-		heard := &warnings{all: c.says}
-		c.says = heard
+	testbed.InCluster(t, 9, 3, nil, func(c *testbed.Cluster) {
+		heard := &warnings{all: c.Logs}
+		c.Logs = heard
 		for _, step := range []struct {
 			name string
 			do   func()
 		}{
-			{"three nodes begin a cluster", func() { c.begin(1, 2, 3); c.create(1, "events") }},
-			{"a broker joins", func() { c.begin(4) }},
-			{"a node restarts", func() { c.restart(c.others(c.controller())[0]) }},
+			{"three nodes begin a cluster", func() { c.Begin(1, 2, 3); c.Create(1, "events") }},
+			{"a broker joins", func() { c.Begin(4) }},
+			{"a node restarts", func() { c.Restart(c.Others(c.Controller())[0]) }},
 		} {
 			step.do()
-			c.sleep(10 * time.Second)
+			c.Sleep(10 * time.Second)
 			if text := heard.take(); text != "" {
 				t.Errorf("%s:\n%s", step.name, text)
 			}

@@ -8,32 +8,34 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 // A leader comes back without its records, so soon that nobody has missed it. The other replica leads, and the broker
 // copies everything anew.
 func TestALostReplicaIsCopiedAnew(t *testing.T) {
-	logs := path.Join(dataDir, "log")
-	for name, lose := range map[string]func(c *cluster, files *vfs.Mem){
-		"all disks":         func(c *cluster, _ *vfs.Mem) { c.wipe(2) },
-		"the log directory": func(c *cluster, files *vfs.Mem) { must(c.t, files.RemoveAll(logs)) },
-		"the folder":        func(c *cluster, files *vfs.Mem) { must(c.t, files.RemoveAll(logs+"/t-0")) },
-		"a segment": func(c *cluster, files *vfs.Mem) {
-			must(c.t, vfs.WriteFileAtomic(files, logs+"/t-0/00000000000000000000.log", []byte("damaged")))
+	logs := path.Join(machine.DataDir, "log")
+	for name, lose := range map[string]func(c *testbed.Cluster, files *vfs.Mem){
+		"all disks":         func(c *testbed.Cluster, _ *vfs.Mem) { c.Wipe(2) },
+		"the log directory": func(c *testbed.Cluster, files *vfs.Mem) { c.Must(files.RemoveAll(logs)) },
+		"the folder":        func(c *testbed.Cluster, files *vfs.Mem) { c.Must(files.RemoveAll(logs + "/t-0")) },
+		"a segment": func(c *testbed.Cluster, files *vfs.Mem) {
+			c.Must(vfs.WriteFileAtomic(files, logs+"/t-0/00000000000000000000.log", []byte("damaged")))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inPair(t, "1", func(c *cluster) {
-				sent := c.batches("t", 0, 0, 100)
-				c.sleep(3 * time.Second)
-				c.crash(loseNothing, 2)
-				lose(c, c.members[2].disks.Files)
-				c.begin(2)
-				c.sleep(10 * time.Second)
-				c.awaitISR("t", 2, 3)
-				c.stop(3)
-				expectSame(t, c.read("t", 0, 0), sent)
+			inPair(t, "1", func(c *testbed.Cluster) {
+				sent := c.ProduceBatches("t", 0, 0, 100)
+				c.Sleep(3 * time.Second)
+				c.Crash(machine.LoseNothing, 2)
+				lose(c, c.Members[2].Disks.Files)
+				c.Begin(2)
+				c.Sleep(10 * time.Second)
+				c.AwaitISR("t", 2, 3)
+				c.Stop(3)
+				testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 			})
 		})
 	}
@@ -41,13 +43,13 @@ func TestALostReplicaIsCopiedAnew(t *testing.T) {
 
 // A topic that is deleted while one of its brokers is down leaves nothing there for an operator to judge.
 func TestATopicIsDeletedWhileABrokerIsDown(t *testing.T) {
-	inPair(t, "1", func(c *cluster) {
-		c.batches("t", 0, 0, 20)
-		c.stop(3)
-		try(c.admin().DeleteTopic(c.context(), "t")).orFail(t)
-		c.begin(3)
-		c.sleep(time.Second)
-		for _, name := range try(c.members[3].disks.Files.List(path.Join(dataDir, "log"))).orFail(t) {
+	inPair(t, "1", func(c *testbed.Cluster) {
+		c.ProduceBatches("t", 0, 0, 20)
+		c.Stop(3)
+		testbed.Try(c.Admin().DeleteTopic(c.Ctx(), "t")).OrFail(t)
+		c.Begin(3)
+		c.Sleep(time.Second)
+		for _, name := range testbed.Try(c.Members[3].Disks.Files.List(path.Join(machine.DataDir, "log"))).OrFail(t) {
 			if strings.HasPrefix(name, "t-0") {
 				t.Errorf("%s is left", name)
 			}
@@ -57,16 +59,16 @@ func TestATopicIsDeletedWhileABrokerIsDown(t *testing.T) {
 
 // The logs on a new disk are made side by side: until they are there, the broker follows no other change of the cluster.
 func TestTheReplicasOfALostDiskBeginTogether(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		const partitions, sync = 16, 200 * time.Millisecond
-		c.begin(1, 2, 3)
-		c.createReplicated("t", partitions)
-		c.stop(3)
-		c.wipe(3)
-		c.logSyncs = sync
-		c.begin(3)
+		c.Begin(1, 2, 3)
+		createReplicated(c, "t", partitions)
+		c.Stop(3)
+		c.Wipe(3)
+		c.LogSyncs = sync
+		c.Begin(3)
 		begun := time.Now()
-		c.inSync("t")
+		c.AwaitInSync("t")
 		if took := time.Since(begun); took >= partitions*sync {
 			t.Errorf("%d empty replicas are in sync after %v", partitions, took)
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // A client that has resolved the leader's name to another broker retries on that connection until the broker closes it.
@@ -25,18 +27,18 @@ func TestAConnectionThatKeepsAskingTheWrongBrokerIsClosed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inReplicated(t, 1, func(c *cluster) {
-				c.createOn([]int{1, 2, 3}, "t", nil)
-				wrong := c.dialBroker(2)
+			inReplicated(t, 1, func(c *testbed.Cluster) {
+				c.CreateOn([]int{1, 2, 3}, "t", nil)
+				wrong := dialBroker(c, 2)
 				// Rejections that lie far apart, as after separate leader changes, leave the connection open.
 				for _, wait := range []int{1, 10, 10, 10, 10, 1, 1, 2} {
-					c.sleep(time.Duration(wait) * time.Second)
+					c.Sleep(time.Duration(wait) * time.Second)
 					if err := send(wrong); !errors.Is(err, kerr.NotLeaderForPartition) {
-						c.t.Fatalf("broker 2 responds with %v", err)
+						c.Fatalf("broker 2 responds with %v", err)
 					}
 				}
 				if _, err := wrong.conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-					c.t.Errorf("after 4 s of rejections a read returns %v", err)
+					c.Errorf("after 4 s of rejections a read returns %v", err)
 				}
 			})
 		})

@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // TestTopicsAreRegisters has operators at all nodes change the same few topics, while a seed decides what happens to the
@@ -22,10 +25,10 @@ func TestTopicsAreRegisters(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			var history topicHistory
-			inCluster(t, seed, 3, nil, func(c *cluster) {
-				c.logSyncs = time.Duration(seed%3) * 2 * time.Millisecond
-				c.begin(1, 2, 3)
-				c.changeTopics(&history)
+			testbed.InCluster(t, seed, 3, nil, func(c *testbed.Cluster) {
+				c.LogSyncs = time.Duration(seed%3) * 2 * time.Millisecond
+				c.Begin(1, 2, 3)
+				changeTopics(c, &history)
 			})
 			history.check(t)
 		})
@@ -34,38 +37,38 @@ func TestTopicsAreRegisters(t *testing.T) {
 
 // changeTopics has operators work under faults, and reads at the end what has come of it. After each fault they turn to
 // other topics, since a long history with many unknown outcomes takes for ever to check.
-func (c *cluster) changeTopics(history *topicHistory) {
-	c.t.Helper()
+func changeTopics(c *testbed.Cluster, history *topicHistory) {
+	c.Helper()
 	const rounds, topicsEach = 10, 3
 	var working sync.WaitGroup
 	var round atomic.Int64
 	const operators = 6 // two at each node, since one that waits for an answer does nothing else
 	for i := range operators {
-		o, random := c.operator(1+i%len(c.members)), rand.New(rand.NewPCG(c.seed, uint64(i)))
-		o.number = i
+		o, random := c.Operator(1+i%len(c.Members)), rand.New(rand.NewPCG(c.Seed, uint64(i)))
+		o.Number = i
 		working.Go(func() {
-			defer o.client.Close()
+			defer o.Client.Close()
 			for now := round.Load(); now < rounds; now = round.Load() {
 				change := randomChange(random)
-				change.topic = fmt.Sprintf("round-%d-%d", now, random.IntN(topicsEach))
-				history.do(o.number, change, func() topicOutcome { return o.change(change) })
+				change.Topic = fmt.Sprintf("round-%d-%d", now, random.IntN(topicsEach))
+				history.do(o.Number, change, func() testbed.TopicOutcome { return o.Change(change) })
 				time.Sleep(time.Duration(random.IntN(400)) * time.Millisecond)
 			}
 		})
 	}
 	for round.Load() < rounds {
-		c.strike()
+		strike(c)
 		round.Add(1)
 	}
 	working.Wait()
-	c.agree()
-	for _, id := range c.running() {
-		o := c.operator(id)
+	c.Agree()
+	for _, id := range c.Running() {
+		o := c.Operator(id)
 		for i := range rounds * topicsEach {
-			read := topicChange{kind: readTopic, topic: fmt.Sprintf("round-%d-%d", i/topicsEach, i%topicsEach)}
-			history.do(id, read, func() topicOutcome { return o.change(read) })
+			read := testbed.TopicChange{Kind: testbed.ReadTopic, Topic: fmt.Sprintf("round-%d-%d", i/topicsEach, i%topicsEach)}
+			history.do(id, read, func() testbed.TopicOutcome { return o.Change(read) })
 		}
-		o.client.Close()
+		o.Client.Close()
 	}
 }
 
@@ -76,26 +79,26 @@ type fault struct {
 }
 
 // strike has one thing happen, and lets time pass after it.
-func (c *cluster) strike() {
-	c.t.Helper()
-	pause := func() { time.Sleep(time.Duration(c.random.IntN(4000)) * time.Millisecond) }
-	running := c.running()
-	id := running[c.random.IntN(len(running))]
-	faults := slices.Concat(c.nodeFaults(id, pause), c.nuisances(id, pause))
-	c.oneOf(id, faults).do()
+func strike(c *testbed.Cluster) {
+	c.Helper()
+	pause := func() { time.Sleep(time.Duration(c.Random.IntN(4000)) * time.Millisecond) }
+	running := c.Running()
+	id := running[c.Random.IntN(len(running))]
+	faults := slices.Concat(nodeFaults(c, id, pause), nuisances(c, id, pause))
+	oneOf(c, id, faults).do()
 	pause()
 }
 
 // oneOf chooses what happens to a node. FIRN_FAULTS=pattern allows only faults whose names fit.
-func (c *cluster) oneOf(id int, faults []fault) fault {
-	c.t.Helper()
-	allowed := try(regexp.Compile(os.Getenv("FIRN_FAULTS"))).orFail(c.t)
+func oneOf(c *testbed.Cluster, id int, faults []fault) fault {
+	c.Helper()
+	allowed := testbed.Try(regexp.Compile(os.Getenv("FIRN_FAULTS"))).OrFail(c.T)
 	faults = slices.DeleteFunc(faults, func(f fault) bool { return !allowed.MatchString(f.name) })
 	if len(faults) == 0 {
-		c.t.Fatalf("no fault fits FIRN_FAULTS=%s", allowed)
+		c.Fatalf("no fault fits FIRN_FAULTS=%s", allowed)
 	}
-	next := faults[c.random.IntN(len(faults))]
-	c.t.Logf("%v node %d %s", time.Now().Format("04:05.000"), id, next.name)
+	next := faults[c.Random.IntN(len(faults))]
+	c.Logf("%v node %d %s", time.Now().Format("04:05.000"), id, next.name)
 	return next
 }
 
@@ -105,34 +108,34 @@ const (
 )
 
 // nodeFaults are what may happen to a node and to its lines.
-func (c *cluster) nodeFaults(id int, pause func()) []fault {
-	running := c.running()
+func nodeFaults(c *testbed.Cluster, id int, pause func()) []fault {
+	running := c.Running()
 	return []fault{
-		{"is stopped and started", func() { c.stop(id); pause(); c.begin(id) }},
-		{"is killed", func() { c.crash(loseNothing, id); pause(); c.begin(id) }},
-		{"loses power", func() { c.crash(loseSome, id); pause(); c.begin(id) }},
-		{"loses power and all it can", func() { c.crash(loseAllUnsynced, id); pause(); c.begin(id) }},
+		{"is stopped and started", func() { c.Stop(id); pause(); c.Begin(id) }},
+		{"is killed", func() { c.Crash(machine.LoseNothing, id); pause(); c.Begin(id) }},
+		{"loses power", func() { c.Crash(machine.LoseSome, id); pause(); c.Begin(id) }},
+		{"loses power and all it can", func() { c.Crash(machine.LoseAllUnsynced, id); pause(); c.Begin(id) }},
 		{"loses its disk", func() {
-			c.copied() // the loss of one copy is made good before the next
-			c.crash(loseAllUnsynced, id)
-			c.wipe(id)
+			copied(c) // the loss of one copy is made good before the next
+			c.Crash(machine.LoseAllUnsynced, id)
+			c.Wipe(id)
 			pause()
-			c.begin(id)
-			c.voting(c.voters...)
+			c.Begin(id)
+			c.AwaitVoters(c.Voters...)
 		}},
-		{"is cut off", func() { c.cut(id); pause(); c.heal() }},
-		{"is not heard", func() { c.silence(id); pause(); c.heal() }},
-		{"hears nobody", func() { c.deafen(id); pause(); c.heal() }},
-		{allLosePower, func() { c.crash(loseSome, running...); pause(); c.begin(running...) }},
+		{"is cut off", func() { c.Cut(id); pause(); c.Heal() }},
+		{"is not heard", func() { silence(c, id); pause(); c.Heal() }},
+		{"hears nobody", func() { deafen(c, id); pause(); c.Heal() }},
+		{allLosePower, func() { c.Crash(machine.LoseSome, running...); pause(); c.Begin(running...) }},
 	}
 }
 
 // nuisances are what a node goes on with.
-func (c *cluster) nuisances(id int, pause func()) []fault {
+func nuisances(c *testbed.Cluster, id int, pause func()) []fault {
 	return []fault{
 		{"has nothing happen to it", pause},
-		{badLine, func() { c.loses(id, 0.2); pause(); c.loses(id, 0) }},
-		{"has its clock set", func() { c.set(id, time.Duration(c.random.IntN(48)-24)*time.Hour); pause() }},
-		{"has slow disks", func() { c.slow(id, 300*time.Millisecond); pause(); c.slow(id, 0) }},
+		{badLine, func() { loses(c, id, 0.2); pause(); loses(c, id, 0) }},
+		{"has its clock set", func() { set(c, id, time.Duration(c.Random.IntN(48)-24)*time.Hour); pause() }},
+		{"has slow disks", func() { slow(c, id, 300*time.Millisecond); pause(); slow(c, id, 0) }},
 	}
 }

@@ -10,30 +10,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
-// partition is the first one of a topic.
-func (c *cluster) partition(topic string) kadm.PartitionDetail {
-	c.t.Helper()
-	return c.partitionsBy(c.running()[0], topic)[0]
-}
-
-// awaitISR waits until just these replicas of a topic's first partition are in sync, and one of them leads.
-func (c *cluster) awaitISR(topic string, ids ...int32) {
-	c.t.Helper()
-	c.within(time.Minute, fmt.Sprintf("%v of %s are in sync", ids, topic), func() bool {
-		p := c.partition(topic)
-		return p.Leader >= 0 && slices.Equal(slices.Sorted(slices.Values(p.ISR)), ids)
-	})
-}
-
 // inPair plays a scenario in which brokers 2 and 3 have the topic "t", and node 1 keeps the metadata. Broker 2 leads.
-func inPair(t *testing.T, minimum string, body func(c *cluster)) {
+func inPair(t *testing.T, minimum string, body func(c *testbed.Cluster)) {
 	t.Helper()
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1)
-		c.begin(2, 3)
-		c.createOn([]int{2, 3}, "t", map[string]string{"min.insync.replicas": minimum, "remote.storage.enable": "false"})
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.Begin(2, 3)
+		c.CreateOn([]int{2, 3}, "t", map[string]string{"min.insync.replicas": minimum, "remote.storage.enable": "false"})
 		body(c)
 	})
 }
@@ -41,38 +29,38 @@ func inPair(t *testing.T, minimum string, body func(c *cluster)) {
 // History 6: all stop in order, and lose power at the next start while they wait for each other. They still count as
 // clean: two of them go on, where witnesses would wait for the third.
 func TestACleanStopOutlastsAStartThatIsCutShort(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.createReplicated("t", 1)
-		sent := c.batches("t", 0, 0, 100)
-		c.cut(1) // so that nobody hands anything over
-		c.cut(2)
-		c.stop(1, 2, 3)
-		c.heal()
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		createReplicated(c, "t", 1)
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Cut(1) // so that nobody hands anything over
+		c.Cut(2)
+		c.Stop(1, 2, 3)
+		c.Heal()
 		for id := 1; id <= 3; id++ {
-			c.start(id)
-			c.sleep(5 * time.Second)
-			c.crash(loseAllUnsynced, id)
+			c.Start(id)
+			c.Sleep(5 * time.Second)
+			c.Crash(machine.LoseAllUnsynced, id)
 		}
-		c.begin(1, 2)
-		c.awaitISR("t", 1, 2)
-		expectSame(t, c.read("t", 0, 0), sent)
+		c.Begin(1, 2)
+		c.AwaitISR("t", 1, 2)
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 	})
 }
 
 // History 7: all are killed. They have leaders within seconds, and nobody has left an ISR.
 func TestAllNodesAreKilled(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.createReplicated("t", 1)
-		sent := c.batches("t", 0, 0, 100)
-		c.crash(loseNothing, 1, 2, 3)
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		createReplicated(c, "t", 1)
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Crash(machine.LoseNothing, 1, 2, 3)
 		killed := time.Now()
-		c.begin(1, 2, 3)
-		c.awaitISR("t", 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.AwaitISR("t", 1, 2, 3)
 		if took := time.Since(killed); took > 8*time.Second {
 			t.Errorf("the partition is whole after %v", took)
 		}
-		expectSame(t, c.read("t", 0, 0), sent)
-		if joined := c.total("isrexpands_total"); joined != 0 {
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+		if joined := total(c, "isrexpands_total"); joined != 0 {
 			t.Errorf("%v replicas had left", joined)
 		}
 	})
@@ -84,28 +72,28 @@ func TestTheLongestLogLeadsAfterAPowerCutOfAll(t *testing.T) {
 	for seed := range 9 {
 		lucky, last := 1+seed%3, 1+seed/3
 		t.Run(fmt.Sprintf("%d has most, %d comes last", lucky, last), func(t *testing.T) {
-			inCluster(t, uint64(seed), 3, nil, func(c *cluster) {
+			testbed.InCluster(t, uint64(seed), 3, nil, func(c *testbed.Cluster) {
 				for id := 1; id <= 3; id++ {
-					c.member(id).settings = []string{fmt.Sprint("broker.rack=", id)}
+					c.Member(id).Settings = []string{fmt.Sprint("broker.rack=", id)}
 				}
-				c.begin(1, 2, 3)
-				c.createReplicated("t", 1)
-				sent := c.batches("t", 0, 0, 100)
-				c.sleep(2 * time.Second)
-				sent = append(sent, c.batches("t", 0, 100, 40)...)
-				early := c.others(last)
-				c.crash(loseAllUnsynced, c.others(lucky)...)
-				c.crash(loseNothing, lucky)
-				c.members[lucky].powerCuts++
-				if len(c.logOf(lucky, "t", 0)) <= len(c.logOf(lucky%3+1, "t", 0)) {
+				c.Begin(1, 2, 3)
+				createReplicated(c, "t", 1)
+				sent := c.ProduceBatches("t", 0, 0, 100)
+				c.Sleep(2 * time.Second)
+				sent = append(sent, c.ProduceBatches("t", 0, 100, 40)...)
+				early := c.Others(last)
+				c.Crash(machine.LoseAllUnsynced, c.Others(lucky)...)
+				c.Crash(machine.LoseNothing, lucky)
+				c.Members[lucky].PowerCuts++
+				if len(c.LogOf(lucky, "t", 0)) <= len(c.LogOf(lucky%3+1, "t", 0)) {
 					t.Fatal("nobody has lost anything")
 				}
-				c.start(early...)
-				c.sleep(time.Duration(seed%2) * 15 * time.Second)
-				c.begin(last)
-				c.ready()
-				c.inSync("t")
-				expectSame(t, c.read("t", 0, 0), sent)
+				c.Start(early...)
+				c.Sleep(time.Duration(seed%2) * 15 * time.Second)
+				c.Begin(last)
+				c.Ready()
+				c.AwaitInSync("t")
+				testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 			})
 		})
 	}
@@ -113,43 +101,43 @@ func TestTheLongestLogLeadsAfterAPowerCutOfAll(t *testing.T) {
 
 // The removed replica may have had the last records alone, so only the operator can decide to go on without it.
 func TestAPowerCutOfAllWaitsForARemovedDirectory(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.createReplicated("t", 1)
-		sent := c.batches("t", 0, 0, 100)
-		c.sleep(5 * time.Second)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		must(t, c.members[3].disks.Files.RemoveAll(c.folderOf(3, "t", 0)))
-		c.begin(1, 2, 3)
-		c.sleep(5 * time.Minute)
-		if p := c.partition("t"); p.Leader >= 0 {
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		createReplicated(c, "t", 1)
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Sleep(5 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		testbed.Must(t, c.Members[3].Disks.Files.RemoveAll(c.FolderOf(3, "t", 0)))
+		c.Begin(1, 2, 3)
+		c.Sleep(5 * time.Minute)
+		if p := c.Partition("t"); p.Leader >= 0 {
 			t.Fatalf("the partition is %+v", p)
 		}
-		c.expectHealth(1, "partitions_offline", "logs_offline")
-		must(t, c.elect(kadm.ElectLiveReplica, "t"))
-		c.sleep(2 * time.Minute)
-		c.inSync("t")
-		expectSame(t, c.read("t", 0, 0), sent)
+		c.ExpectHealth(1, "partitions_offline", "logs_offline")
+		testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
+		c.Sleep(2 * time.Minute)
+		c.AwaitInSync("t")
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 	})
 }
 
 // Where all lose power and everything that they can, what was acknowledged more than a second before is still there.
 func TestAPowerCutOfAllCostsASecondAtMost(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.createReplicated("t", 1)
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		createReplicated(c, "t", 1)
 		const perSecond = 10
-		client, sent := c.client(), numbered("t", 0, 0, 47, 100)
+		client, sent := c.Client(), testbed.Numbered("t", 0, 0, 47, 100)
 		for _, record := range sent {
-			c.produce(client, record)
-			c.sleep(time.Second / perSecond)
+			c.Produce(client, record)
+			c.Sleep(time.Second / perSecond)
 		}
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.begin(1, 2, 3)
-		c.inSync("t")
-		left := c.read("t", 0, 0)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.AwaitInSync("t")
+		left := c.Read("t", 0, 0)
 		if lost := len(sent) - len(left); lost > perSecond {
 			t.Errorf("%d records are lost, of %d a second", lost, perSecond)
 		}
-		expectSame(t, left, sent[:len(left)])
+		testbed.ExpectSame(t, left, sent[:len(left)])
 	})
 }
 
@@ -159,32 +147,32 @@ func TestTransactionsEndAfterAPowerCutOfAll(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		flushed string // the topic that loses nothing
-		end     func(*cluster, *kgo.Client)
+		end     func(*testbed.Cluster, *kgo.Client)
 		want    []string
 	}{
 		{"a commit marker is lost", "__transaction_state", endLater(kgo.TryCommit), []string{"in", "behind"}},
 		{"an abort marker is lost", "__transaction_state", endLater(kgo.TryAbort), []string{"behind"}},
-		{"the coordinator forgets", "t", func(*cluster, *kgo.Client) {}, []string{"behind"}},
+		{"the coordinator forgets", "t", func(*testbed.Cluster, *kgo.Client) {}, []string{"behind"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			inReplicated(t, 1, func(c *cluster) {
-				c.createReplicated("t", 1)
-				producer := c.client(kgo.TransactionalID("id"), kgo.TransactionTimeout(15*time.Minute))
-				must(t, producer.BeginTransaction())
-				must(t, identify(producer))
-				c.configure(1, tc.flushed, "flush.messages=1")
-				c.sleep(2 * time.Second)
-				c.produce(producer, &kgo.Record{Topic: "t", Value: []byte("in")})
+			inReplicated(t, 1, func(c *testbed.Cluster) {
+				createReplicated(c, "t", 1)
+				producer := c.Client(kgo.TransactionalID("id"), kgo.TransactionTimeout(15*time.Minute))
+				testbed.Must(t, producer.BeginTransaction())
+				testbed.Must(t, identify(producer))
+				c.Configure(1, tc.flushed, "flush.messages=1")
+				c.Sleep(2 * time.Second)
+				c.Produce(producer, &kgo.Record{Topic: "t", Value: []byte("in")})
 				tc.end(c, producer)
-				c.crash(loseAllUnsynced, 1, 2, 3)
-				heard := &warnings{all: c.says}
-				c.says = heard
-				c.begin(1, 2, 3)
-				c.inSync("t")
-				c.produce(c.client(), &kgo.Record{Topic: "t", Value: []byte("behind")})
-				c.sleep(30 * time.Second)
+				c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+				heard := &warnings{all: c.Logs}
+				c.Logs = heard
+				c.Begin(1, 2, 3)
+				c.AwaitInSync("t")
+				c.Produce(c.Client(), &kgo.Record{Topic: "t", Value: []byte("behind")})
+				c.Sleep(30 * time.Second)
 				heard.expect(t, "partition leader is completing a hanging transaction")
-				if got := c.committed("t"); !slices.Equal(got, tc.want) {
+				if got := committed(c.Clients, "t"); !slices.Equal(got, tc.want) {
 					t.Errorf("committed are %q, want %q", got, tc.want)
 				}
 			})
@@ -193,24 +181,24 @@ func TestTransactionsEndAfterAPowerCutOfAll(t *testing.T) {
 }
 
 // endLater ends a transaction when its records are on the disks. Its partition's leader has asked about it by then.
-func endLater(how kgo.TransactionEndTry) func(*cluster, *kgo.Client) {
-	return func(c *cluster, producer *kgo.Client) {
-		c.sleep(20 * time.Second)
-		must(c.t, producer.EndTransaction(c.context(), how))
-		c.sleep(100 * time.Millisecond)
+func endLater(how kgo.TransactionEndTry) func(*testbed.Cluster, *kgo.Client) {
+	return func(c *testbed.Cluster, producer *kgo.Client) {
+		c.Sleep(20 * time.Second)
+		c.Must(producer.EndTransaction(c.Ctx(), how))
+		c.Sleep(100 * time.Millisecond)
 	}
 }
 
 // The controller loses power and leads again. Brokers without a controller listener have opened connections for it, which
 // it has forgotten without a word. They open others, and hear what it decides.
 func TestBrokersHearFromAControllerThatHasLostPower(t *testing.T) {
-	inPair(t, "1", func(c *cluster) {
-		c.sleep(time.Second)
-		c.crash(loseSome, 1)
-		c.begin(1)
-		c.create(1, "later")
-		c.sleep(15 * time.Second)
-		if !c.has(2, "later") {
+	inPair(t, "1", func(c *testbed.Cluster) {
+		c.Sleep(time.Second)
+		c.Crash(machine.LoseSome, 1)
+		c.Begin(1)
+		c.Create(1, "later")
+		c.Sleep(15 * time.Second)
+		if !c.HasTopic(2, "later") {
 			t.Error("broker 2 does not know the topic")
 		}
 	})

@@ -9,27 +9,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // The client names the former cluster id in ApiVersions v5.
 func TestAClientOutlivesARestoreUnderANewClusterID(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createTopic("in", 3, tiered(nil))
-		admin := kadm.NewClient(c.client())
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateTopic("in", 3, testbed.Tiered(nil))
+		admin := kadm.NewClient(c.Client())
 		clusterID := func() string {
-			must(c.t, try(admin.ListEndOffsets(c.context(), "in")).orFail(c.t).Error())
-			return try(admin.BrokerMetadata(c.context())).orFail(c.t).Cluster
+			c.Must(testbed.Try(admin.ListEndOffsets(c.Ctx(), "in")).OrFail(c.T).Error())
+			return testbed.Try(admin.BrokerMetadata(c.Ctx())).OrFail(c.T).Cluster
 		}
 		before := clusterID()
-		c.sleep(3 * time.Minute)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.wipe(1, 2, 3)
-		c.restore(1, firn.RestoreOptions{})
-		c.begin(1, 2, 3)
-		c.sleep(10 * time.Second)
+		c.Sleep(3 * time.Minute)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Wipe(1, 2, 3)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1, 2, 3)
+		c.Sleep(10 * time.Second)
 		if clusterID() == before {
-			c.t.Errorf("the client still sees cluster %s", before)
+			c.Errorf("the client still sees cluster %s", before)
 		}
 	})
 }

@@ -8,21 +8,23 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestARestoreIntoThreeNodesSpreadsTheLeaders(t *testing.T) {
-	inCluster(t, 3, 3, fewJournals, func(c *cluster) {
-		c.begin(1, 2, 3)
-		try(c.admin().CreateTopic(c.context(), 6, 3, map[string]*string{"remote.storage.enable": new("true")}, "events")).
-			orFail(t)
-		c.sleep(2 * time.Minute)
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.wipe(1, 2, 3)
-		c.restore(1, firn.RestoreOptions{})
-		c.begin(1, 2, 3)
-		c.sleep(6 * time.Minute) // leader.imbalance.check.interval.seconds
+	testbed.InCluster(t, 3, 3, fewJournals, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		testbed.Try(c.Admin().CreateTopic(c.Ctx(), 6, 3, map[string]*string{"remote.storage.enable": new("true")}, "events")).
+			OrFail(t)
+		c.Sleep(2 * time.Minute)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Wipe(1, 2, 3)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1, 2, 3)
+		c.Sleep(6 * time.Minute) // leader.imbalance.check.interval.seconds
 		preferred, leaders := map[int32]int{}, map[int32]int{}
-		for _, p := range try(c.admin().ListTopics(c.context(), "events")).orFail(t)["events"].Partitions {
+		for _, p := range testbed.Try(c.Admin().ListTopics(c.Ctx(), "events")).OrFail(t)["events"].Partitions {
 			preferred[p.Replicas[0]]++
 			leaders[p.Leader]++
 		}

@@ -13,21 +13,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // configureWorkers makes the share group "workers" start at the earliest offset, with more names and values.
-func (c *cluster) configureWorkers(settings ...string) {
+func configureWorkers(c *testbed.Cluster, settings ...string) {
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
 	for settings = append(settings, "share.auto.offset.reset", "earliest"); len(settings) > 0; settings = settings[2:] {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: settings[0], Value: &settings[1]})
 	}
 	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
-	must(c.t, kerr.ErrorForCode(try(request.RequestWith(c.context(), c.client())).orFail(c.t).Resources[0].ErrorCode))
+	c.Must(kerr.ErrorForCode(testbed.Try(request.RequestWith(c.Ctx(), c.Client())).OrFail(c.T).Resources[0].ErrorCode))
 }
 
 // shareWorkers are franz-go share consumers of topic "t". They fail the test if a confirmed record comes again.
 type shareWorkers struct {
-	c    *cluster
+	c    *testbed.Cluster
 	stop func()
 
 	mu              sync.Mutex
@@ -35,7 +38,7 @@ type shareWorkers struct {
 	active          map[int]bool
 }
 
-func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus) *shareWorkers {
+func startWorkers(c *testbed.Cluster, count int, decide func(*kgo.Record) kgo.AckStatus) *shareWorkers {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	w := &shareWorkers{
@@ -44,7 +47,7 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 	}
 	for number := range count {
 		failed := false
-		client := c.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(10),
+		client := c.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("t"), kgo.ShareMaxRecords(10),
 			kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(500*time.Millisecond),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 				w.mu.Lock()
@@ -60,7 +63,7 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 					acquired := r.AcquisitionDeadline().Add(-30 * time.Second) // the client may have buffered it since
 					w.seen[string(r.Value)], w.active[number] = acquired, true
 					if at, found := w.confirmed[string(r.Value)]; found && acquired.After(at) {
-						c.t.Errorf("offset %d is delivered again", r.Offset)
+						c.Errorf("offset %d is delivered again", r.Offset)
 					}
 				}
 				failed = false
@@ -86,8 +89,8 @@ func (c *cluster) startWorkers(count int, decide func(*kgo.Record) kgo.AckStatus
 func acceptRecord(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }
 
 func (w *shareWorkers) await(records map[string]time.Time, count int) {
-	w.c.t.Helper()
-	w.c.within(3*time.Minute, fmt.Sprint("the workers have ", count, " records"), func() bool {
+	w.c.Helper()
+	w.c.Within(3*time.Minute, fmt.Sprint("the workers have ", count, " records"), func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return len(records) >= count
@@ -95,19 +98,19 @@ func (w *shareWorkers) await(records map[string]time.Time, count int) {
 }
 
 func TestShareConsumersThroughFailOvers(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.configureWorkers()
-		coordinator := c.coordinatorOf("workers")
-		leader := c.others(coordinator)[0]
-		c.createOn(append(c.others(coordinator), coordinator), "t", map[string]string{"min.insync.replicas": "2"})
-		c.produce(c.client(), numbered("t", 0, 0, 2000, 20)...)
-		w := c.startWorkers(3, acceptRecord)
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		configureWorkers(c)
+		coordinator := c.CoordinatorOf("workers")
+		leader := c.Others(coordinator)[0]
+		c.CreateOn(append(c.Others(coordinator), coordinator), "t", map[string]string{"min.insync.replicas": "2"})
+		c.Produce(c.Client(), testbed.Numbered("t", 0, 0, 2000, 20)...)
+		w := startWorkers(c, 3, acceptRecord)
 		defer w.stop()
 		for i, ids := range [][]int{{leader}, {coordinator}, {1, 2, 3}} {
 			w.await(w.confirmed, 200+500*i)
-			c.crash(loseNothing, ids...)
-			c.sleep(10 * time.Second)
-			c.begin(ids...)
+			c.Crash(machine.LoseNothing, ids...)
+			c.Sleep(10 * time.Second)
+			c.Begin(ids...)
 		}
 		w.await(w.seen, 2000)
 		if w.stop(); len(w.active) != 3 {
@@ -117,23 +120,23 @@ func TestShareConsumersThroughFailOvers(t *testing.T) {
 }
 
 func TestShareConsumersReadTheBucketAndWriteDeadLetters(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.configureWorkers("errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
-		c.createOn([]int{1}, "t", tiered(map[string]string{"internal.segment.bytes": "3000"}))
-		c.createOn([]int{2, 3}, "dlq.t", map[string]string{"errors.deadletterqueue.group.enable": "true"})
-		sent, producer := numbered("t", 0, 0, 200, 100), c.client()
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		configureWorkers(c, "errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
+		c.CreateOn([]int{1}, "t", testbed.Tiered(map[string]string{"internal.segment.bytes": "3000"}))
+		c.CreateOn([]int{2, 3}, "dlq.t", map[string]string{"errors.deadletterqueue.group.enable": "true"})
+		sent, producer := testbed.Numbered("t", 0, 0, 200, 100), c.Client()
 		for some := range chunks(sent, 7) {
-			c.produce(producer, some...)
+			c.Produce(producer, some...)
 		}
-		c.eventually("most records are only in the bucket", func() bool { return c.offsetAt("t", 0, earliestLocal) > 150 })
-		w := c.startWorkers(2, func(r *kgo.Record) kgo.AckStatus {
+		eventually(c.Clients, "most records are only in the bucket", func() bool { return c.OffsetAt("t", 0, testbed.EarliestLocal) > 150 })
+		w := startWorkers(c, 2, func(r *kgo.Record) kgo.AckStatus {
 			return cmp.Or(map[int64]kgo.AckStatus{3: kgo.AckReject, 100: kgo.AckRelease}[r.Offset], kgo.AckAccept)
 		})
 		defer w.stop()
 		w.await(w.confirmed, 199)
-		for i, letter := range c.readTo("dlq.t", 0, 0, 2) {
+		for i, letter := range c.ReadTo("dlq.t", 0, 0, 2) {
 			offset, count := []int{3, 100}[i], []string{"1", "5"}[i]
-			if !sameBytes(letter.Value, sent[offset].Value) || string(letter.Headers[4].Value) != count {
+			if !testbed.SameBytes(letter.Value, sent[offset].Value) || string(letter.Headers[4].Value) != count {
 				t.Errorf("letter %d has %q and %q", i, letter.Value, letter.Headers)
 			}
 		}
@@ -141,22 +144,22 @@ func TestShareConsumersReadTheBucketAndWriteDeadLetters(t *testing.T) {
 }
 
 func TestShareConsumersGetNewRecordsAtOldOffsets(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.configureWorkers()
-		c.coordinatorOf("workers")
-		c.createOn([]int{1, 2}, "t", map[string]string{"min.insync.replicas": "1", "unclean.leader.election.enable": "true"})
-		c.produce(c.client(), numbered("t", 0, 0, 10, 20)...)
-		c.stop(2)
-		c.produce(c.client(), numbered("t", 0, 10, 10, 20)...)
-		w := c.startWorkers(1, acceptRecord)
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		configureWorkers(c)
+		c.CoordinatorOf("workers")
+		c.CreateOn([]int{1, 2}, "t", map[string]string{"min.insync.replicas": "1", "unclean.leader.election.enable": "true"})
+		c.Produce(c.Client(), testbed.Numbered("t", 0, 0, 10, 20)...)
+		c.Stop(2)
+		c.Produce(c.Client(), testbed.Numbered("t", 0, 10, 10, 20)...)
+		w := startWorkers(c, 1, acceptRecord)
 		defer w.stop()
 		w.await(w.confirmed, 20)
 		w.stop()
-		c.crash(loseNothing, 1)
-		c.begin(2)
-		c.eventually("broker 2 leads", func() bool { return c.leaderOf("t", 0) == 2 })
-		c.produce(c.client(), numbered("t", 0, 20, 15, 20)...)
-		next := c.startWorkers(1, acceptRecord)
+		c.Crash(machine.LoseNothing, 1)
+		c.Begin(2)
+		eventually(c.Clients, "broker 2 leads", func() bool { return c.LeaderOf("t", 0) == 2 })
+		c.Produce(c.Client(), testbed.Numbered("t", 0, 20, 15, 20)...)
+		next := startWorkers(c, 1, acceptRecord)
 		defer next.stop()
 		next.await(next.confirmed, 15)
 		if next.stop(); len(next.seen) != 15 {

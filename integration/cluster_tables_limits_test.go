@@ -8,69 +8,71 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestTablesBehindRetentionWaitOnceAndThenCatchUp(t *testing.T) {
-	withHistory(t, exportedTo("web.t"), func(c *cluster, _ []*kgo.Record) {
-		c.awaitRows("web.t", 300)
-		c.configure(4, "t", "firn.export.table=")
-		c.batches("t", 0, 300, 200)
+	testbed.WithHistory(t, testbed.ExportedTo("web.t"), func(c *testbed.Cluster, _ []*kgo.Record) {
+		c.AwaitRows("web.t", 300)
+		c.Configure(4, "t", "firn.export.table=")
+		c.ProduceBatches("t", 0, 300, 200)
 		for _, start := range []int64{320, 340} { // as retention does, before the last range is due
-			must(t, c.deleteBelow(start))
-			c.configure(4, "t", exportedTo("web.t")...)
-			c.awaitTable(4, "t", "waiting", "")
-			c.sleep(hiddenFor / 2)
+			testbed.Must(t, c.DeleteBelow(start))
+			c.Configure(4, "t", testbed.ExportedTo("web.t")...)
+			c.AwaitTable(4, "t", "waiting", "")
+			c.Sleep(testbed.HiddenFor / 2)
 		}
-		c.awaitRows("web.t", 460)
-		c.sleep(2 * time.Second)
-		c.expectResponse(4, "POST /api/v1/undo/records/t", 200, `"table":"web.t","partition":0,"from":320,"to":340`)
+		c.AwaitRows("web.t", 460)
+		c.Sleep(2 * time.Second)
+		c.ExpectResponse(4, "POST /api/v1/undo/records/t", 200, `"table":"web.t","partition":0,"from":320,"to":340`)
 	})
 }
 
 func TestTablesThatSkippedHeldRecordsAreNamedByAnUndo(t *testing.T) {
-	withHistory(t, exportedTo("web.t"), func(c *cluster, _ []*kgo.Record) {
-		c.awaitRows("web.t", 300)
-		c.configure(4, "t", "firn.export.table=")
-		c.batches("t", 0, 300, 100)
-		must(t, c.deleteBelow(340))
-		c.configure(4, "t", append(exportedTo("web.t"), "firn.hold=true")...)
-		c.sleep(hiddenFor)
-		c.awaitRows("web.t", 360)
-		c.expectResponse(4, "POST /api/v1/undo/records/t", 200, `"table_unknown":true`)
+	testbed.WithHistory(t, testbed.ExportedTo("web.t"), func(c *testbed.Cluster, _ []*kgo.Record) {
+		c.AwaitRows("web.t", 300)
+		c.Configure(4, "t", "firn.export.table=")
+		c.ProduceBatches("t", 0, 300, 100)
+		testbed.Must(t, c.DeleteBelow(340))
+		c.Configure(4, "t", append(testbed.ExportedTo("web.t"), "firn.hold=true")...)
+		c.Sleep(testbed.HiddenFor)
+		c.AwaitRows("web.t", 360)
+		c.ExpectResponse(4, "POST /api/v1/undo/records/t", 200, `"table_unknown":true`)
 	})
 }
 
 func TestTablesRevealNothingToAnotherTopicThatNamesThem(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1)
-		c.createTopic("secret", 1, map[string]string{"firn.export.table": "web.s"})
-		c.awaitTable(1, "secret", "current", "")
-		c.configure(1, "secret", "firn.export.table=")
-		c.createTopic("t", 1, map[string]string{"firn.export.table": "web.s"})
-		c.sleep(5 * time.Second)
-		if got := c.awaitTable(1, "t", "failing", "another"); strings.Contains(got.Reason, "secret") || got.Location != "" {
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateTopic("secret", 1, map[string]string{"firn.export.table": "web.s"})
+		c.AwaitTable(1, "secret", "current", "")
+		c.Configure(1, "secret", "firn.export.table=")
+		c.CreateTopic("t", 1, map[string]string{"firn.export.table": "web.s"})
+		c.Sleep(5 * time.Second)
+		if got := c.AwaitTable(1, "t", "failing", "another"); strings.Contains(got.Reason, "secret") || got.Location != "" {
 			t.Errorf("%+v", got)
 		}
 	})
 }
 
 func TestTablesCannotBePlacedInTheClustersOwnPrefix(t *testing.T) {
-	inCluster(t, 1, 1, []string{"firn.export.warehouse=" + sharedStore}, func(c *cluster) {
-		c.begin(1)
-		c.createTopic("t", 1, nil)
-		c.rejectsTable(c.admin(), "cluster id", "firn.export.table="+c.inspect(1).Image().ClusterID.Hex()+".claim")
+	testbed.InCluster(t, 1, 1, []string{"firn.export.warehouse=" + testbed.SharedStore}, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateTopic("t", 1, nil)
+		rejectsTable(c, c.Admin(), "cluster id", "firn.export.table="+c.Inspect(1).Image().ClusterID.Hex()+".claim")
 	})
 }
 
 func TestTablesDoNotSwitchToAnotherRegistry(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.serveRegistry(1)
-		c.begin(1)
-		c.registersAs(1, "n", 1)
-		c.createTopic("t", 1, map[string]string{"firn.export.table": "web.t", "firn.export.schema": "registry"})
-		c.awaitTable(1, "t", "current", "")
-		c.member(1).settings = append(c.member(1).settings, "firn.console.schema.registry.url=http://"+host(1)+":8081")
-		c.restart(1)
-		c.awaitTable(1, "t", "failing", "own registry")
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.ServeRegistry(1)
+		c.Begin(1)
+		c.RegistersAs(1, "n", 1)
+		c.CreateTopic("t", 1, map[string]string{"firn.export.table": "web.t", "firn.export.schema": "registry"})
+		c.AwaitTable(1, "t", "current", "")
+		c.Member(1).Settings = append(c.Member(1).Settings, "firn.console.schema.registry.url=http://"+testbed.HostName(1)+":8081")
+		c.Restart(1)
+		c.AwaitTable(1, "t", "failing", "own registry")
 	})
 }

@@ -10,42 +10,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // expectWatermark checks partition 0 of the only topic in the newest checkpoint, and returns that checkpoint.
-func (c *cluster) expectWatermark(offset int64) *checkpoint.Checkpoint {
-	c.t.Helper()
-	read := try(checkpoint.Read(c.context(), c.bucket, c.clusterID())).orFail(c.t)
+func expectWatermark(c *testbed.Cluster, offset int64) *checkpoint.Checkpoint {
+	c.Helper()
+	read := testbed.Try(checkpoint.Read(c.Ctx(), c.Bucket, c.ClusterID())).OrFail(c.T)
 	topics := read.Topics
 	for _, deleted := range read.Deleted {
 		topics = append(topics, deleted.Topic)
 	}
 	if got := topics[0].Partitions[0].Watermark; !got.Known || got.Offset != offset || len(read.Damaged) > 0 {
-		c.t.Errorf("the checkpoint has the watermark %+v, want offset %d; damaged are %v", got, offset, read.Damaged)
+		c.Errorf("the checkpoint has the watermark %+v, want offset %d; damaged are %v", got, offset, read.Damaged)
 	}
 	return read
 }
 
 func TestWatermarksAndStaticSettingsOutliveTheControllerAndTheLeader(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.member(2).settings = append(c.member(2).settings, "log.retention.hours=1000")
-		c.begin(1, 2, 3)
-		controller := c.controller()
-		c.createOn([]int{controller}, "events", tiered(nil))
-		c.batches("events", 0, 0, 300)
-		c.sleep(2 * time.Minute)
-		idle := c.expectWatermark(300).Root.Key()
-		c.sleep(5 * time.Minute)
-		if newest := c.expectWatermark(300).Root.Key(); newest != idle {
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Member(2).Settings = append(c.Member(2).Settings, "log.retention.hours=1000")
+		c.Begin(1, 2, 3)
+		controller := c.Controller()
+		c.CreateOn([]int{controller}, "events", testbed.Tiered(nil))
+		c.ProduceBatches("events", 0, 0, 300)
+		c.Sleep(2 * time.Minute)
+		idle := expectWatermark(c, 300).Root.Key()
+		c.Sleep(5 * time.Minute)
+		if newest := expectWatermark(c, 300).Root.Key(); newest != idle {
 			t.Errorf("an idle cluster has written %s", newest)
 		}
-		c.crash(loseAllUnsynced, controller)
-		c.sleep(time.Minute)
-		c.deleteTopic("events")
-		c.sleep(2 * time.Minute)
-		read := c.expectWatermark(300)
+		c.Crash(machine.LoseAllUnsynced, controller)
+		c.Sleep(time.Minute)
+		c.DeleteTopic("events")
+		c.Sleep(2 * time.Minute)
+		read := expectWatermark(c, 300)
 		if got := read.Root.StaticConfigs["log.retention.ms"]; got != "3600000000" || len(read.Deleted) != 1 {
 			t.Errorf("log.retention.ms is %q, and %d topics are deleted", got, len(read.Deleted))
 		}
@@ -53,18 +55,18 @@ func TestWatermarksAndStaticSettingsOutliveTheControllerAndTheLeader(t *testing.
 }
 
 func TestTheFirstCheckpointAfterARestoreHasTheMarginOfTheLostCluster(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1)
-		c.createOn([]int{1}, "events", oneSegment())
-		c.sleep(10 * time.Second)
-		c.produceEmpty("events", 200_000)
-		c.sleep(2 * time.Minute)
-		lost := c.expectWatermark(200_000).Topics[0].Partitions[0].Watermark
-		c.crash(loseAllUnsynced, 1)
-		c.wipe(1)
-		c.restore(1, firn.RestoreOptions{})
-		c.start(1)
-		got := c.expectWatermark(0).Topics[0].Partitions[0].Watermark
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateOn([]int{1}, "events", oneSegment())
+		c.Sleep(10 * time.Second)
+		produceEmpty(c, "events", 200_000)
+		c.Sleep(2 * time.Minute)
+		lost := expectWatermark(c, 200_000).Topics[0].Partitions[0].Watermark
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Start(1)
+		got := expectWatermark(c, 0).Topics[0].Partitions[0].Watermark
 		if lost.Margin < 2*checkpoint.MinMargin || got.Margin < lost.Margin*9/10 {
 			t.Errorf("the margin is %d after %d", got.Margin, lost.Margin)
 		}
@@ -77,39 +79,39 @@ func oneSegment() map[string]string {
 }
 
 // produceEmpty writes records without keys and values to partition 0.
-func (c *cluster) produceEmpty(topic string, count int) {
-	c.t.Helper()
-	client := c.client()
+func produceEmpty(c *testbed.Cluster, topic string, count int) {
+	c.Helper()
+	client := c.Client()
 	defer client.Close()
 	for left := count; left > 0; left -= 10_000 {
 		records := make([]*kgo.Record, min(left, 10_000))
 		for i := range records {
 			records[i] = &kgo.Record{Topic: topic}
 		}
-		must(c.t, client.ProduceSync(c.context(), records...).FirstErr())
+		c.Must(client.ProduceSync(c.Ctx(), records...).FirstErr())
 	}
 }
 
 func TestHealthReportsALogThatOutrunsItsMarginInABucketOutage(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		controller := c.controller()
-		c.createOn(c.others(controller)[:1], "events", oneSegment())
-		c.sleep(2 * time.Minute)
-		c.breakBucket(new(objectstore.Refuse()))
-		c.produceEmpty("events", checkpoint.MinMargin)
-		c.sleep(time.Minute)
-		if found := c.findings(controller); strings.Contains(found, "offsets_unprotected") {
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		controller := c.Controller()
+		c.CreateOn(c.Others(controller)[:1], "events", oneSegment())
+		c.Sleep(2 * time.Minute)
+		c.BreakBucket(new(objectstore.Refuse()))
+		produceEmpty(c, "events", checkpoint.MinMargin)
+		c.Sleep(time.Minute)
+		if found := c.Findings(controller); strings.Contains(found, "offsets_unprotected") {
 			t.Errorf("within the margin: %s", found)
 		}
-		c.produceEmpty("events", 7)
-		c.sleep(time.Minute)
-		expectWords(t, c.findings(controller), "warning offsets_unprotected: 1 partition of topic events has outrun",
+		produceEmpty(c, "events", 7)
+		c.Sleep(time.Minute)
+		testbed.ExpectWords(t, c.Findings(controller), "warning offsets_unprotected: 1 partition of topic events has outrun",
 			"7 offsets")
-		c.breakBucket(nil)
-		c.sleep(2 * time.Minute)
-		c.expectWatermark(checkpoint.MinMargin + 7)
-		if found := c.findings(controller); strings.Contains(found, "offsets_unprotected") {
+		c.BreakBucket(nil)
+		c.Sleep(2 * time.Minute)
+		expectWatermark(c, checkpoint.MinMargin+7)
+		if found := c.Findings(controller); strings.Contains(found, "offsets_unprotected") {
 			t.Errorf("after the outage: %s", found)
 		}
 	})

@@ -11,13 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // fewKeys writes records of ten keys, a hundred a batch, and returns the last value of each.
 func (s *scenario) fewKeys(topic string, count int) map[string]string {
-	s.t.Helper()
-	client, last := s.client(), map[string]string{}
+	s.Helper()
+	client, last := s.Client(), map[string]string{}
 	defer client.Close()
 	var batch []*kgo.Record
 	for i := range count {
@@ -25,7 +26,7 @@ func (s *scenario) fewKeys(topic string, count int) map[string]string {
 		last[key] = value
 		batch = append(batch, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value), Timestamp: time.Now()})
 		if len(batch) == 100 || i == count-1 {
-			s.produce(client, batch...)
+			s.Produce(client, batch...)
 			batch = nil
 		}
 	}
@@ -34,16 +35,16 @@ func (s *scenario) fewKeys(topic string, count int) map[string]string {
 
 // expectCompacted reads a topic from its begin: the last value of each key is there, and little else.
 func (s *scenario) expectCompacted(when string, want map[string]string, most int) {
-	s.t.Helper()
+	s.Helper()
 	records := s.everything("t", 0)
 	last, _ := values(records)
 	for key, value := range want {
 		if last[key] != value {
-			s.t.Errorf("%s: %s has %q instead of %q", when, key, last[key], value)
+			s.Errorf("%s: %s has %q instead of %q", when, key, last[key], value)
 		}
 	}
 	if len(records) > most {
-		s.t.Errorf("%s: a reader gets %d records of %d keys, want at most %d", when, len(records), len(want), most)
+		s.Errorf("%s: a reader gets %d records of %d keys, want at most %d", when, len(records), len(want), most)
 	}
 }
 
@@ -53,15 +54,15 @@ func (s *scenario) expectCompacted(when string, want map[string]string, most int
 func TestF70EachCopyOfATieredTopicIsCompacted(t *testing.T) {
 	const records = 8001
 	run(t, 740, fewJournals, func(s *scenario) {
-		s.createTopic("t", 1, map[string]string{
+		s.CreateTopic("t", 1, map[string]string{
 			"cleanup.policy": "compact", "internal.segment.bytes": "20000", "remote.storage.enable": "true",
 		})
 		want := s.fewKeys("t", records)
-		s.sleep(10 * time.Minute)
-		if start := s.offsetAt("t", earliestLocal); start != 0 {
+		s.Sleep(10 * time.Minute)
+		if start := s.offsetAt("t", testbed.EarliestLocal); start != 0 {
 			t.Errorf("the local log begins at %d: this is not about the local copy", start)
 		}
-		if end := s.offsetAt("t", latestTiered); end < records/2 {
+		if end := s.offsetAt("t", testbed.LatestTiered); end < records/2 {
 			t.Errorf("only offsets up to %d are in the bucket", end)
 		}
 		s.expectCompacted("from the local copy", want, 500) // what the active segment holds comes on top
@@ -69,20 +70,20 @@ func TestF70EachCopyOfATieredTopicIsCompacted(t *testing.T) {
 		s.bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: objectstore.Refuse()})
 		s.expectCompacted("while the bucket is away", want, 500)
 		want = s.fewKeys("t", records)
-		s.sleep(10 * time.Minute)
+		s.Sleep(10 * time.Minute)
 		s.expectCompacted("after more was written without the bucket", want, 500)
 		s.restart()
 		s.expectCompacted("after a restart without the bucket", want, 500)
 		s.bucket.SetRules()
-		s.sleep(10 * time.Minute)
+		s.Sleep(10 * time.Minute)
 		s.expectCompacted("once the bucket is back", want, 500)
 
 		s.compactNow("t") // which seals what was written last
 		s.expectCompacted("after a forced pass", want, 10)
-		s.sleep(time.Minute) // the bucket gets it, and its copy is cleaned, too
+		s.Sleep(time.Minute) // the bucket gets it, and its copy is cleaned, too
 		s.alterTopic("t", "local.retention.ms=1")
 		s.sink("t")
-		if local := s.offsetAt("t", earliestLocal); local != 2*records {
+		if local := s.offsetAt("t", testbed.EarliestLocal); local != 2*records {
 			t.Errorf("the local log begins at %d of %d", local, 2*records)
 		}
 		s.expectCompacted("from the bucket", want, 10)
@@ -103,8 +104,8 @@ func TestTombstonesOfALogAtRestGo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run(t, 741, nil, func(s *scenario) {
 				more["delete.retention.ms"] = "3600000"
-				s.createTopic("t", 1, compacted(more))
-				client := s.client()
+				s.CreateTopic("t", 1, testbed.Compacted(more))
+				client := s.Client()
 				for _, value := range []string{"1", ""} {
 					for i := range 99 {
 						s.put(client, "t", fmt.Sprint("gone ", i), value)
@@ -112,12 +113,12 @@ func TestTombstonesOfALogAtRestGo(t *testing.T) {
 				}
 				s.put(client, "t", "stays", "1")
 				s.compactNow("t")
-				s.sleep(30 * time.Minute)
+				s.Sleep(30 * time.Minute)
 				s.restart()
 				if last, met := values(s.everything("t", 0)); len(met) != 100 || last["gone 7"] != "" || met["gone 7"] != 1 {
 					t.Errorf("within delete.retention.ms there are %d keys, and %d records of a deleted one", len(met), met["gone 7"])
 				}
-				s.sleep(time.Hour)
+				s.Sleep(time.Hour)
 				s.expectCompacted("after it", map[string]string{"stays": "1"}, 1)
 				if name == "tiered" {
 					s.alterTopic("t", "local.retention.ms=1")
@@ -132,10 +133,10 @@ func TestTombstonesOfALogAtRestGo(t *testing.T) {
 // Records without keys go with the first pass, which one line of the log says, and a metric.
 func TestRecordsWithoutKeysThatGoAreCounted(t *testing.T) {
 	run(t, 742, nil, func(s *scenario) {
-		s.createTopic("t", 1, compacted(map[string]string{"cleanup.policy": "delete"}))
-		client := s.client()
+		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{"cleanup.policy": "delete"}))
+		client := s.Client()
 		for i := range 30 {
-			s.produce(client, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d without a key", i)})
+			s.Produce(client, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d without a key", i)})
 		}
 		s.put(client, "t", "key", "1")
 		s.alterTopic("t", "cleanup.policy=compact")
@@ -152,10 +153,10 @@ func TestRecordsWithoutKeysThatGoAreCounted(t *testing.T) {
 func TestARestoreBringsNoDeletedKeyBack(t *testing.T) {
 	settings := append([]string{"firn.tier.checkpoint.interval.ms=3600000"}, fewJournals...)
 	run(t, 743, settings, func(s *scenario) {
-		s.createTopic("t", 1, compacted(map[string]string{
+		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{
 			"remote.storage.enable": "true", "local.retention.ms": "1", "delete.retention.ms": "1000",
 		}))
-		client := s.client()
+		client := s.Client()
 		// Each of the keys has a segment that is full of others, so that none is merged with its neighbours.
 		write := func(round int, value string) {
 			for i := range 10 {
@@ -167,9 +168,9 @@ func TestARestoreBringsNoDeletedKeyBack(t *testing.T) {
 			s.sink("t")
 		}
 		write(1, "1")
-		s.sleep(2 * time.Hour) // a checkpoint has that
+		s.Sleep(2 * time.Hour) // a checkpoint has that
 		write(2, "")
-		s.sleep(10 * time.Minute) // and none has what becomes of this
+		s.Sleep(10 * time.Minute) // and none has what becomes of this
 		deleted := func(when string) {
 			last, _ := values(s.everything("t", 0))
 			for i := range 10 {

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -28,20 +30,20 @@ type table struct {
 }
 
 func (s *scenario) table(topic string) *table {
-	s.t.Helper()
-	return &table{values: map[string]string{}, client: s.client(
+	s.Helper()
+	return &table{values: map[string]string{}, client: s.Client(
 		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))}
 }
 
 // follow reads on to an offset.
 func (r *table) follow(s *scenario, end int64) {
-	s.t.Helper()
+	s.Helper()
 	for r.position < end {
-		fetches := r.client.PollFetches(s.context())
-		must(s.t, fetches.Err())
+		fetches := r.client.PollFetches(s.Ctx())
+		s.Must(fetches.Err())
 		fetches.EachRecord(func(record *kgo.Record) {
 			if record.Offset < r.position {
-				s.t.Fatalf("offset %d comes behind %d", record.Offset, r.position-1)
+				s.Fatalf("offset %d comes behind %d", record.Offset, r.position-1)
 			}
 			r.position, r.values[string(record.Key)] = record.Offset+1, string(record.Value)
 		})
@@ -53,25 +55,25 @@ func (r *table) follow(s *scenario, end int64) {
 // reads along, or begins anywhere, comes to the end.
 func TestCompactAndDeleteTogether(t *testing.T) {
 	run(t, 21, nil, func(s *scenario) {
-		s.createTopic("t", 1, compacted(map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "600000"}))
-		client, along := s.client(), s.table("t")
+		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "600000"}))
+		client, along := s.Client(), s.table("t")
 		start, most := int64(0), 0
 		for minute := range 40 {
 			for i := range 20 {
 				s.put(client, "t", fmt.Sprintf("hot %d", i%5), fmt.Sprintf("%d in minute %d %s", i, minute, strings.Repeat("x", 40)))
 			}
 			s.put(client, "t", fmt.Sprintf("minute %d", minute), "once")
-			s.sleep(time.Minute)
+			s.Sleep(time.Minute)
 			if minute == 25 {
 				s.restart()
 			}
 			most = max(most, len(s.localSegments("t", 0)))
-			now := s.offsetAt("t", earliest)
+			now := s.offsetAt("t", testbed.Earliest)
 			if now < start {
 				t.Fatalf("the log start went from %d back to %d", start, now)
 			}
 			start = now
-			end := s.offsetAt("t", latest)
+			end := s.offsetAt("t", testbed.Latest)
 			along.follow(s, end)
 			anew := s.table("t")
 			anew.follow(s, end)
@@ -106,12 +108,12 @@ func TestCompactAndDeleteTogether(t *testing.T) {
 	})
 }
 
-// fetchAt asks once for what is at an offset of a topic's only partition.
+// FetchAt asks once for what is at an offset of a topic's only partition.
 func (s *scenario) fetchAt(topic string, offset int64) (code int16, bytes int) {
-	s.t.Helper()
-	client := s.client()
+	s.Helper()
+	client := s.Client()
 	defer client.Close()
-	topics := try(kadm.NewClient(client).ListTopics(s.context(), topic)).orFail(s.t)
+	topics := testbed.Try(kadm.NewClient(client).ListTopics(s.Ctx(), topic)).OrFail(s.T)
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, 1<<20, -1
 	req.MinBytes, req.MaxWaitMillis = 1, 5000
@@ -121,8 +123,8 @@ func (s *scenario) fetchAt(topic string, offset int64) (code int16, bytes int) {
 	partition.FetchOffset, partition.PartitionMaxBytes = offset, 1<<20
 	one.Partitions = append(one.Partitions, partition)
 	req.Topics = append(req.Topics, one)
-	answer := try(client.Broker(1).Request(s.context(), req)).orFail(s.t).(*kmsg.FetchResponse)
-	must(s.t, kerr.ErrorForCode(answer.ErrorCode))
+	answer := testbed.Try(client.Broker(1).Request(s.Ctx(), req)).OrFail(s.T).(*kmsg.FetchResponse)
+	s.Must(kerr.ErrorForCode(answer.ErrorCode))
 	got := answer.Topics[0].Partitions[0]
 	return got.ErrorCode, len(got.RecordBatches)
 }
@@ -131,25 +133,25 @@ func (s *scenario) fetchAt(topic string, offset int64) (code int16, bytes int) {
 // the log has expired, and appends then.
 func TestRE05AnIdleEmptyActiveSegmentTakesAppends(t *testing.T) {
 	run(t, 22, nil, func(s *scenario) {
-		s.createTopic("t", 1, map[string]string{"segment.ms": "10000", "retention.ms": "60000"})
+		s.CreateTopic("t", 1, map[string]string{"segment.ms": "10000", "retention.ms": "60000"})
 		for round := range int64(6) {
-			s.sleep(time.Hour)
+			s.Sleep(time.Hour)
 			switch round % 3 {
 			case 1:
 				s.restart()
 			case 2:
-				s.crash(loseAllUnsynced)
+				s.crash(machine.LoseAllUnsynced)
 			}
-			s.sleep(time.Hour)
-			if start, end := s.offsetAt("t", earliest), s.offsetAt("t", latest); start != end || end != 2*round {
+			s.Sleep(time.Hour)
+			if start, end := s.offsetAt("t", testbed.Earliest), s.offsetAt("t", testbed.Latest); start != end || end != 2*round {
 				t.Fatalf("round %d: the log is [%d, %d), and should be empty at %d", round, start, end, 2*round)
 			}
-			client := s.client()
+			client := s.Client()
 			s.put(client, "t", "k", "first")
-			s.sleep(20 * time.Second)
+			s.Sleep(20 * time.Second)
 			s.put(client, "t", "k", "behind segment.ms")
 			client.Close()
-			if records := s.everything("t", s.offsetAt("t", earliest)); len(records) != 2 {
+			if records := s.everything("t", s.offsetAt("t", testbed.Earliest)); len(records) != 2 {
 				t.Errorf("round %d: %d records", round, len(records))
 			}
 		}
@@ -163,15 +165,15 @@ func TestRE05AnIdleEmptyActiveSegmentTakesAppends(t *testing.T) {
 func TestRE08TheEarliestOffsetCanBeFetched(t *testing.T) {
 	for name, settings := range map[string]map[string]string{
 		"local":  {"internal.segment.bytes": "1000"},
-		"tiered": tiered(map[string]string{"internal.segment.bytes": "1000"}),
+		"tiered": testbed.Tiered(map[string]string{"internal.segment.bytes": "1000"}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 23, []string{"log.retention.check.interval.ms=100"}, func(s *scenario) {
 				settings["retention.ms"], settings["retention.bytes"] = "4000", "5000"
-				s.createTopic("t", 1, settings)
-				ctx, stop := context.WithCancel(s.context())
+				s.CreateTopic("t", 1, settings)
+				ctx, stop := context.WithCancel(s.Ctx())
 				done := make(chan error, 1)
-				producer := s.client()
+				producer := s.Client()
 				go func() {
 					for ctx.Err() == nil {
 						record := &kgo.Record{Topic: "t", Value: []byte(strings.Repeat("x", 150))}
@@ -183,14 +185,14 @@ func TestRE08TheEarliestOffsetCanBeFetched(t *testing.T) {
 					}
 					done <- nil
 				}()
-				s.sleep(5 * time.Second)
-				first, gone := s.offsetAt("t", earliest), 0
+				s.Sleep(5 * time.Second)
+				first, gone := s.offsetAt("t", testbed.Earliest), 0
 				for range 150 {
-					at := s.offsetAt("t", earliest)
+					at := s.offsetAt("t", testbed.Earliest)
 					code, bytes := s.fetchAt("t", at)
 					switch {
 					case code == kerr.OffsetOutOfRange.Code:
-						if gone++; s.offsetAt("t", earliest) <= at {
+						if gone++; s.offsetAt("t", testbed.Earliest) <= at {
 							t.Errorf("offset %d is out of range, and the earliest there is", at)
 						}
 					case code != 0 || bytes == 0:
@@ -199,8 +201,8 @@ func TestRE08TheEarliestOffsetCanBeFetched(t *testing.T) {
 					time.Sleep(30 * time.Millisecond)
 				}
 				stop()
-				must(t, <-done)
-				last := s.offsetAt("t", earliest)
+				testbed.Must(t, <-done)
+				last := s.offsetAt("t", testbed.Earliest)
 				if last < first+50 || gone > 20 {
 					t.Errorf("the log start went from %d to %d; %d of 150 fetches were out of range", first, last, gone)
 				}
@@ -213,23 +215,23 @@ func TestRE08TheEarliestOffsetCanBeFetched(t *testing.T) {
 // everything was compacted away, in holes of thousands of offsets.
 func TestCN08TheFirstPageOfACompactedTopicComesAtOnce(t *testing.T) {
 	run(t, 24, nil, func(s *scenario) {
-		s.createTopic("t", 1, map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "1000000"})
-		client := s.client()
+		s.CreateTopic("t", 1, map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "1000000"})
+		client := s.Client()
 		for i := range 170 {
 			records := make([]*kgo.Record, 100)
 			for j := range records {
 				records[j] = &kgo.Record{Topic: "t", Key: fmt.Appendf(nil, "key %d", j), Value: make([]byte, 1000)}
 			}
 			records[0].Key = fmt.Appendf(nil, "page %d", i/8)
-			s.produce(client, records...)
+			s.Produce(client, records...)
 		}
 		s.compactNow("t")
 		began := time.Now()
-		reader := s.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+		reader := s.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
 		var page []*kgo.Record
 		for len(page) < 20 {
-			fetches := reader.PollFetches(s.context())
-			must(t, fetches.Err())
+			fetches := reader.PollFetches(s.Ctx())
+			testbed.Must(t, fetches.Err())
 			page = append(page, fetches.Records()...)
 		}
 		if took := time.Since(began); took > time.Second {
@@ -243,12 +245,12 @@ func TestCN08TheFirstPageOfACompactedTopicComesAtOnce(t *testing.T) {
 
 // compactionOf is what the JSON API tells of the first partition of a topic.
 func (s *scenario) compactionOf(topic string) view.PartitionCompaction {
-	s.t.Helper()
+	s.Helper()
 	_, body := s.get(view.PathCompaction + "/" + topic)
 	var status view.TopicCompaction
-	must(s.t, json.Unmarshal([]byte(body), &status))
+	s.Must(json.Unmarshal([]byte(body), &status))
 	if len(status.Partitions) != 1 {
-		s.t.Fatalf("compaction of %s: %s", topic, body)
+		s.Fatalf("compaction of %s: %s", topic, body)
 	}
 	return status.Partitions[0]
 }
@@ -261,11 +263,11 @@ func TestInternalTopicsAreCompactedUnderLoad(t *testing.T) {
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=200",
 	}
 	run(t, 25, settings, func(s *scenario) {
-		s.createTopic("in", 2, nil)
-		s.createTopic("out", 2, nil)
-		s.commitOffset(s.client(), offsetCommit("first", "in", 0, 0, -1)) // which makes the journals
+		s.CreateTopic("in", 2, nil)
+		s.CreateTopic("out", 2, nil)
+		s.commitOffset(s.Client(), offsetCommit("first", "in", 0, 0, -1)) // which makes the journals
 		s.raw("first")
-		ctx, stop := context.WithCancel(s.context())
+		ctx, stop := context.WithCancel(s.Ctx())
 		copied := make(chan struct{})
 		go func() {
 			defer close(copied)
@@ -280,9 +282,9 @@ func TestInternalTopicsAreCompactedUnderLoad(t *testing.T) {
 		const rounds, burst = 8, 10
 		committed, passes, most := map[string]int64{}, map[string]int64{}, 0
 		for round := range rounds {
-			client := s.client()
+			client := s.Client()
 			for partition := range int32(2) {
-				s.produce(client, numbered("in", partition, round*burst, burst, 10)...)
+				s.Produce(client, testbed.Numbered("in", partition, round*burst, burst, 10)...)
 			}
 			for i := range 60 {
 				group, offset := fmt.Sprintf("g%d", i%4), int64(100*round+i)
@@ -290,7 +292,7 @@ func TestInternalTopicsAreCompactedUnderLoad(t *testing.T) {
 				committed[group] = offset
 			}
 			client.Close()
-			s.sleep(10 * time.Second)
+			s.Sleep(10 * time.Second)
 			for _, journal := range journals {
 				status := s.compactionOf(journal)
 				if status.SetAside != "" || status.BrokenOff != "" {
@@ -303,7 +305,7 @@ func TestInternalTopicsAreCompactedUnderLoad(t *testing.T) {
 			case 1:
 				s.restart()
 			case 2:
-				s.crash(loseAllUnsynced)
+				s.crash(machine.LoseAllUnsynced)
 			}
 			s.expectCommitted(committed)
 		}
@@ -320,7 +322,7 @@ func TestInternalTopicsAreCompactedUnderLoad(t *testing.T) {
 }
 
 func (s *scenario) expectCommitted(want map[string]int64) {
-	s.t.Helper()
+	s.Helper()
 	for group, offset := range want {
 		asked := kmsg.NewOffsetFetchRequestGroup()
 		asked.Group = group
@@ -328,7 +330,7 @@ func (s *scenario) expectCommitted(want map[string]int64) {
 		if !slices.ContainsFunc(got.Topics, func(of kmsg.OffsetFetchResponseGroupTopic) bool {
 			return of.Topic == "in" && of.Partitions[0].Offset == offset
 		}) {
-			s.t.Errorf("group %s is at %+v instead of %d", group, got.Topics, offset)
+			s.Errorf("group %s is at %+v instead of %d", group, got.Topics, offset)
 		}
 	}
 }

@@ -10,19 +10,22 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // A topic that is compacted and tiered is compacted in the bucket, too: every reader finds the last value of each key,
 // wherever it begins, and what is superseded leaves the bucket.
 func TestACompactedTopicIsCompactedInTheBucket(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("t", 1, compacted(map[string]string{
+		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{
 			"remote.storage.enable": "true", "local.retention.ms": "60000", "delete.retention.ms": "60000",
 		}))
 		random := rand.New(rand.NewPCG(8, 8))
 		want := map[string]string{}
 		for round := range 12 {
-			client := s.client()
+			client := s.Client()
 			for i := range 60 {
 				key, value := fmt.Sprintf("key %d", random.IntN(15)), fmt.Sprintf("%d of %d %s", i, round, strings.Repeat("x", 40))
 				if random.IntN(5) == 0 {
@@ -32,17 +35,17 @@ func TestACompactedTopicIsCompactedInTheBucket(t *testing.T) {
 				want[key] = value
 			}
 			client.Close()
-			s.sleep(10 * time.Minute)
+			s.Sleep(10 * time.Minute)
 			if round%4 == 3 {
-				s.crash(loseAllUnsynced)
+				s.crash(machine.LoseAllUnsynced)
 				s.revive()
 			}
 		}
-		s.put(s.client(), "t", "last", "1") // the end has to be a record that stays, or readers wait for it
+		s.put(s.Client(), "t", "last", "1") // the end has to be a record that stays, or readers wait for it
 		want["last"] = "1"
-		s.sleep(time.Hour) // the grace time is over, too
-		end := s.offsetAt("t", latest)
-		if local := s.offsetAt("t", earliestLocal); local < end/2 {
+		s.Sleep(time.Hour) // the grace time is over, too
+		end := s.offsetAt("t", testbed.Latest)
+		if local := s.offsetAt("t", testbed.EarliestLocal); local < end/2 {
 			t.Errorf("the local log begins at %d of %d: nothing was read from the bucket", local, end)
 		}
 		records := s.everything("t", 0)
@@ -69,11 +72,11 @@ func TestACompactedTopicIsCompactedInTheBucket(t *testing.T) {
 // What transactions have aborted is gone, and what they have committed is there, after a log was compacted in the bucket.
 func TestTransactionsSurviveCompactionInTheBucket(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("t", 1, compacted(map[string]string{"remote.storage.enable": "true", "local.retention.ms": "60000"}))
+		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{"remote.storage.enable": "true", "local.retention.ms": "60000"}))
 		want := map[string]string{}
 		for round := range 20 {
-			client := s.client(kgo.TransactionalID(fmt.Sprint("id ", round%3)))
-			must(t, client.BeginTransaction())
+			client := s.Client(kgo.TransactionalID(fmt.Sprint("id ", round%3)))
+			testbed.Must(t, client.BeginTransaction())
 			for i := range 10 {
 				key, value := fmt.Sprintf("key %d", (round+i)%12), fmt.Sprintf("%d of %d %s", i, round, strings.Repeat("y", 60))
 				s.put(client, "t", key, value)
@@ -81,11 +84,11 @@ func TestTransactionsSurviveCompactionInTheBucket(t *testing.T) {
 					want[key] = value
 				}
 			}
-			must(t, client.EndTransaction(s.context(), kgo.TransactionEndTry(round%3 != 1)))
+			testbed.Must(t, client.EndTransaction(s.Ctx(), kgo.TransactionEndTry(round%3 != 1)))
 			client.Close()
-			s.sleep(3 * time.Minute)
+			s.Sleep(3 * time.Minute)
 		}
-		s.sleep(time.Hour)
+		s.Sleep(time.Hour)
 		committed := kgo.FetchIsolationLevel(kgo.ReadCommitted())
 		last, _ := values(s.everything("t", 0, committed))
 		for key, value := range want {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/settings"
@@ -20,34 +21,34 @@ import (
 
 // withLogins plays a scenario with three nodes whose consoles ask for a login, over TLS. The visitor is the super user
 // root, at a node that is not the controller. All passwords have "hush" in them.
-func withLogins(t *testing.T, body func(g *guarded, root *visitor)) {
+func withLogins(t *testing.T, body func(g *testbed.Guarded, root *visitor)) {
 	dir, ca := t.TempDir(), certtest.NewCA("ca")
-	inCluster(t, 1, 3, []string{
+	testbed.InCluster(t, 1, 3, []string{
 		"authorizer.class.name=" + settings.StandardAuthorizer, "super.users=User:ANONYMOUS;User:root",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512", "firn.http.security.listener=USERS",
 		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_SSL",
 		`listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_root="hush";`,
-	}, func(c *cluster) {
-		g := &guarded{cluster: c, dir: dir, ca: ca}
-		c.says = io.MultiWriter(c.says, g)
+	}, func(c *testbed.Cluster) {
+		g := &testbed.Guarded{Cluster: c, Dir: dir, CA: ca}
+		c.Logs = io.MultiWriter(c.Logs, g)
 		for id := 1; id <= 3; id++ {
-			clients := fmt.Sprintf("PLAINTEXT://%s:9092,USERS://%[1]s:9094", host(id))
-			c.member(id).settings = []string{
-				"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://" + host(id) + ":9093",
-				"ssl.keystore.location=" + g.certify(id, "node", ca),
+			clients := fmt.Sprintf("PLAINTEXT://%s:9092,USERS://%[1]s:9094", testbed.HostName(id))
+			c.Member(id).Settings = []string{
+				"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://" + testbed.HostName(id) + ":9093",
+				"ssl.keystore.location=" + g.Certify(id, "node", ca),
 			}
 		}
-		c.begin(1, 2, 3)
-		body(g, g.logIn(c.others(c.controller())[0], "root", "hush"))
-		if g.logged("hush") {
-			c.t.Error("a password is in the log")
+		c.Begin(1, 2, 3)
+		body(g, logIn(g, c.Others(c.Controller())[0], "root", "hush"))
+		if g.Logged("hush") {
+			c.Error("a password is in the log")
 		}
 	})
 }
 
-func (g *guarded) logIn(node int, name, password string) *visitor {
-	g.t.Helper()
-	v := &visitor{cluster: g.cluster, node: node, tls: &tls.Config{RootCAs: g.ca.Pool()}}
+func logIn(g *testbed.Guarded, node int, name, password string) *visitor {
+	g.Helper()
+	v := &visitor{Cluster: g.Cluster, node: node, tls: &tls.Config{RootCAs: g.CA.Pool()}}
 	v.calls("GET /topics", nil, 401)
 	v.calls("POST /session", view.Login{Name: name, Password: password + "?"}, 401)
 	v.calls("POST /session", view.Login{Name: name, Password: password}, 200, "User:"+name)
@@ -59,26 +60,26 @@ func allowing(user, operation, kind, name string) view.ACL {
 }
 
 func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
-	withLogins(t, func(g *guarded, root *visitor) {
-		t := g.t
+	withLogins(t, func(g *testbed.Guarded, root *visitor) {
+		t := g.T
 		for _, topic := range []string{"open", "secret"} {
-			g.createTopic(topic, 1, tiered(nil))
-			g.batches(topic, 0, 0, 10)
-			g.standsAt("ours", topic, 1)
-			g.standsAt("theirs", topic, 2)
+			g.CreateTopic(topic, 1, testbed.Tiered(nil))
+			g.ProduceBatches(topic, 0, 0, 10)
+			g.CommitOffsets("ours", topic, 1)
+			g.CommitOffsets("theirs", topic, 2)
 		}
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{
 			allowing("alice", "describe", "topic", "open"), allowing("alice", "describe", "group", "ours"),
 		}}, 200)
-		g.sleep(time.Second)
-		alice := g.logIn(g.others(g.coordinatorOf("ours"))[0], "alice", "hush-a")
+		g.Sleep(time.Second)
+		alice := logIn(g, g.Others(g.CoordinatorOf("ours"))[0], "alice", "hush-a")
 		for _, path := range []string{"/topics?internal=true", "/topics/open", "/topics/open/loss", "/topics/open/groups", "/groups", "/groups/ours"} {
 			if body := string(alice.calls("GET "+path, nil, 200, "ours")); strings.Contains(body, "secret") || strings.Contains(body, "theirs") {
 				t.Errorf("%s: %s", path, body)
 			}
 		}
-		expectEqual(t, "what is missing", sees[view.Topic](alice, "/topics/open").Actions.Delete,
+		testbed.ExpectEqual(t, "what is missing", sees[view.Topic](alice, "/topics/open").Actions.Delete,
 			view.Action{Why: "User:alice is not authorized to DELETE TOPIC:open: grant the permission with `firn acl add`"})
 		plan := sees[view.ResetPlan](alice, "/groups/ours/reset?to=end")
 		reset, rule := view.Reset{Partitions: plan.Partitions}, view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "topic", "open")}}
@@ -100,22 +101,22 @@ func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
 
 		// The coordinator, which is another broker, judges alice and not the broker that asks.
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "read", "topic", "open")}}, 200)
-		g.sleep(time.Second)
+		g.Sleep(time.Second)
 		alice.calls("POST /groups/ours/reset", reset, 403, "GROUP_AUTHORIZATION_FAILED")
 		newest := sees[view.Denials](root, "/denials").Denials[0]
-		if newest.Principal != "User:alice" || newest.API != "OffsetCommit" || int(newest.Broker) != g.coordinatorOf("ours") {
+		if newest.Principal != "User:alice" || newest.API != "OffsetCommit" || int(newest.Broker) != g.CoordinatorOf("ours") {
 			t.Errorf("%+v", newest)
 		}
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "read", "group", "ours")}}, 200)
-		g.sleep(time.Second)
+		g.Sleep(time.Second)
 		alice.calls("POST /groups/ours/reset", reset, 200)
-		if !g.logged(`msg="offsets reset"`) || !g.logged("audit.principal=User:alice") || !g.logged(`msg="ACL created"`) {
+		if !g.Logged(`msg="offsets reset"`) || !g.Logged("audit.principal=User:alice") || !g.Logged(`msg="ACL created"`) {
 			t.Error("the audit log lacks a change")
 		}
 		root.calls("DELETE /groups/ours/offsets?topic=open", nil, 200)
 		root.calls("DELETE /groups/theirs?confirm=theirs", nil, 200)
 		for _, line := range []string{"audit.group=ours audit.topic=open\n", "audit.group=theirs\n", `msg="group deleted"`} {
-			if !g.logged(line) {
+			if !g.Logged(line) {
 				t.Errorf("the coordinator's audit log lacks %q", line)
 			}
 		}
@@ -123,52 +124,52 @@ func TestEachCallIsJudgedByTheRightsOfItsCaller(t *testing.T) {
 }
 
 func TestDescribeOnTheClusterTellsNoMoreThanInKafka(t *testing.T) {
-	withLogins(t, func(g *guarded, root *visitor) {
-		g.createTopic("orders", 1, nil)
-		g.standsAt("theirs", "orders", 0)
+	withLogins(t, func(g *testbed.Guarded, root *visitor) {
+		g.CreateTopic("orders", 1, nil)
+		g.CommitOffsets("theirs", "orders", 0)
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("alice", "describe", "cluster", "")}}, 200)
-		g.sleep(time.Second)
-		alice := g.logIn(1, "alice", "hush-a")
-		expectEqual(g.t, "a group that is only listed", sees[view.Groups](alice, "/groups").Groups,
+		g.Sleep(time.Second)
+		alice := logIn(g, 1, "alice", "hush-a")
+		testbed.ExpectEqual(g.T, "a group that is only listed", sees[view.Groups](alice, "/groups").Groups,
 			[]view.GroupRow{{Name: "theirs", State: "Empty", Type: "classic", Members: -1, Lag: -1, LagSeconds: -1}})
-		payer := g.client(append(g.overTLS(g.ca.Issue("alice")), byScram("alice", "hush-a"))...)
-		g.answers(payer.SeedBrokers()[0], &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"payer"}},
+		payer := g.Client(append(overTLS(g, g.CA.Issue("alice")), byScram("alice", "hush-a"))...)
+		g.ExpectErrors(payer.SeedBrokers()[0], &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"payer"}},
 			kafka.TransactionalIDAuthorizationFailed)
 		root.calls("GET /denials", nil, 200, "payer")
 		if body := alice.calls("GET /denials", nil, 200); strings.Contains(string(body), "payer") {
-			g.t.Errorf("a transactional id that she may not describe: %s", body)
+			g.Errorf("a transactional id that she may not describe: %s", body)
 		}
 	})
 }
 
 func TestUsersACLsAndQuotasAreKeptByTheAPI(t *testing.T) {
-	withLogins(t, func(g *guarded, root *visitor) {
-		t := g.t
+	withLogins(t, func(g *testbed.Guarded, root *visitor) {
+		t := g.T
 		root.calls("PUT /users/alice", view.UserChange{}, 400)
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush", Mechanisms: []string{"MD5"}}, 400, "SCRAM-SHA-512")
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-1"}, 200)
-		expectEqual(t, "users", sees[view.Users](root, "/users").Users, []view.User{
+		testbed.ExpectEqual(t, "users", sees[view.Users](root, "/users").Users, []view.User{
 			{Name: "alice", Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}},
 			{Name: "root", Mechanisms: []string{"PLAIN"}, Super: true},
 		})
-		g.sleep(time.Second)
-		alice := g.logIn(g.controller(), "alice", "hush-1")
+		g.Sleep(time.Second)
+		alice := logIn(g, g.Controller(), "alice", "hush-1")
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-2"}, 200)
-		g.sleep(time.Second)
+		g.Sleep(time.Second)
 		alice.calls("GET /topics", nil, 401, "ended")
-		alice = g.logIn(g.controller(), "alice", "hush-2")
+		alice = logIn(g, g.Controller(), "alice", "hush-2")
 		root.calls("DELETE /users/root?confirm=root", nil, 409, "sasl.jaas.config")
 		root.calls("DELETE /users/alice", nil, 400, "confirm")
 		root.calls("DELETE /users/alice?confirm=alice", nil, 200)
-		g.sleep(time.Second)
+		g.Sleep(time.Second)
 		alice.calls("GET /topics", nil, 401, "ended")
 
 		allow := view.ACL{Principal: "User:bob", Host: "*", Permission: "ALLOW", Operation: "ALL", ResourceType: "TOPIC", Pattern: "PREFIXED", Resource: "or"}
 		deny := view.ACL{Principal: "User:*", Host: "10.0.0.7", Permission: "DENY", Operation: "WRITE", ResourceType: "TOPIC", Pattern: "LITERAL", Resource: "*"}
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allow, deny, allowing("carol", "read", "group", "g")}}, 200)
 		root.calls("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("bob", "peek", "topic", "t")}}, 400, "READ")
-		expectEqual(t, "the ACLs of bob", sees[view.ACLs](root, "/acls?principal=bob").ACLs, []view.ACL{deny, allow})
+		testbed.ExpectEqual(t, "the ACLs of bob", sees[view.ACLs](root, "/acls?principal=bob").ACLs, []view.ACL{deny, allow})
 		root.calls("GET /topics/orders/acls", nil, 200, "the name starts with or", "it applies to all topics")
 		const check = "/acls/check?principal=bob&resource_type=topic&resource=orders&operation="
 		for query, want := range map[string]*view.ACL{"write&host=10.0.0.8": &allow, "write&host=10.0.0.7": &deny, "all&host=10.0.0.7": &deny} {
@@ -183,10 +184,10 @@ func TestUsersACLsAndQuotasAreKeptByTheAPI(t *testing.T) {
 		quota := view.Quota{User: "<default>", Key: "producer_byte_rate", Value: 1 << 20}
 		root.calls("PUT /quotas", view.Quota{User: "bob", Key: "speed", Value: 1}, 400)
 		root.calls("PUT /quotas", quota, 200)
-		g.createTopic("orders", 1, nil)
-		g.sleep(time.Until(time.Now().Truncate(10 * time.Second).Add(11 * time.Second)))
-		g.batches("orders", 0, 0, 100)
-		g.sleep(10 * time.Second)
+		g.CreateTopic("orders", 1, nil)
+		g.Sleep(time.Until(time.Now().Truncate(10 * time.Second).Add(11 * time.Second)))
+		g.ProduceBatches("orders", 0, 0, 100)
+		g.Sleep(10 * time.Second)
 		if got := sees[view.Quotas](root, "/quotas").Quotas; len(got) != 1 || got[0].Quota != quota || got[0].Use < 1000 || got[0].Use > 2000 {
 			t.Errorf("%+v", got)
 		}

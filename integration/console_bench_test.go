@@ -18,6 +18,8 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -31,8 +33,8 @@ func BenchmarkPageOfTopics(b *testing.B) {
 			client := &http.Client{Transport: &http.Transport{}}
 			defer client.CloseIdleConnections()
 			for b.Loop() {
-				answer := try(client.Get(url)).orFail(b)
-				page := string(try(io.ReadAll(answer.Body)).orFail(b))
+				answer := testbed.Try(client.Get(url)).OrFail(b)
+				page := string(testbed.Try(io.ReadAll(answer.Body)).OrFail(b))
 				if answer.Body.Close(); !strings.Contains(page, fmt.Sprint(`"total":`, count)) || !strings.Contains(page, `"silent":[]`) {
 					b.Fatal(page)
 				}
@@ -42,26 +44,26 @@ func BenchmarkPageOfTopics(b *testing.B) {
 }
 
 func nodeWithTopics(b *testing.B, count int) *firn.Node {
-	config := try(firn.LoadConfig(firn.Sources{Set: []string{
-		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.data.dir=" + dataDir, "firn.log.dirs.reserve.bytes=0",
-	}})).orFail(b)
-	node := try(firn.Start(b.Context(), config, firn.Dependencies{
+	config := testbed.Try(firn.LoadConfig(firn.Sources{Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.data.dir=" + machine.DataDir, "firn.log.dirs.reserve.bytes=0",
+	}})).OrFail(b)
+	node := testbed.Try(firn.Start(b.Context(), config, firn.Dependencies{
 		Logger: slog.New(slog.DiscardHandler), FS: vfs.NewMem(), PebbleFS: pebblevfs.NewMem(), Bucket: objectstore.NewMemory(),
-	})).orFail(b)
-	b.Cleanup(func() { must(b, node.Stop(context.Background())) })
-	admin := kadm.NewClient(try(kgo.NewClient(kgo.SeedBrokers(node.Addr()))).orFail(b))
+	})).OrFail(b)
+	b.Cleanup(func() { testbed.Must(b, node.Stop(context.Background())) })
+	admin := kadm.NewClient(testbed.Try(kgo.NewClient(kgo.SeedBrokers(node.Addr()))).OrFail(b))
 	defer admin.Close()
 	names := make([]string, count)
 	for i := range names {
 		names[i] = fmt.Sprint("topic-", i)
 	}
 	for some := range slices.Chunk(names, count/100) {
-		must(b, try(admin.CreateTopics(b.Context(), 1, 1, nil, some...)).orFail(b).Error())
+		testbed.Must(b, testbed.Try(admin.CreateTopics(b.Context(), 1, 1, nil, some...)).OrFail(b).Error())
 		var offsets kadm.Offsets
 		for _, name := range some {
 			offsets.AddOffset(name, 0, 0, -1)
 		}
-		must(b, admin.CommitAllOffsets(b.Context(), "of-"+some[0], offsets))
+		testbed.Must(b, admin.CommitAllOffsets(b.Context(), "of-"+some[0], offsets))
 	}
 	return node
 }

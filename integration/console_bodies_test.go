@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestRequestBodiesAreAuthorizedBeforeTheyAreDecodedAndBounded(t *testing.T) {
-	withLogins(t, func(g *guarded, root *visitor) {
-		g.createTopic("events", 1, nil)
+	withLogins(t, func(g *testbed.Guarded, root *visitor) {
+		g.CreateTopic("events", 1, nil)
 		root.calls("PUT /users/alice", view.UserChange{Password: "hush-a"}, 200)
-		g.sleep(time.Second)
-		alice := g.logIn(1, "alice", "hush-a")
+		g.Sleep(time.Second)
+		alice := logIn(g, 1, "alice", "hush-a")
 		malformed := strings.Repeat(" ", 20<<10) + "?" // decoding it gives 400
 		for _, route := range []string{
 			"POST /acls", "DELETE /acls", "PUT /quotas", "PUT /users/bob", "POST /pins", "POST /topics",

@@ -10,33 +10,35 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		t := c.t
-		c.member(1).settings = []string{"firn.console.prices=gb_month=1024,writes=1000,currency=EUR"}
-		c.begin(1, 2, 3)
-		c.createTopic("events", 3, tiered(nil))
-		c.createTopic("plain", 1, map[string]string{"remote.storage.enable": "false"})
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		t := c.T
+		c.Member(1).Settings = []string{"firn.console.prices=gb_month=1024,writes=1000,currency=EUR"}
+		c.Begin(1, 2, 3)
+		c.CreateTopic("events", 3, testbed.Tiered(nil))
+		c.CreateTopic("plain", 1, map[string]string{"remote.storage.enable": "false"})
 		began := time.Now().UnixMilli()
 		for partition := range int32(3) {
-			c.batches("events", partition, 0, 50)
+			c.ProduceBatches("events", partition, 0, 50)
 		}
-		c.standsAt("late", "events", 0)
-		v := c.visitor(1)
+		c.CommitOffsets("late", "events", 0)
+		v := newVisitor(c, 1)
 		use := func() view.HistoryUse { return sees[view.TopicHistory](v, "/history/events").Summary.Use }
-		expectEqual(t, "objects before a seal", use().Objects, 0)
+		testbed.ExpectEqual(t, "objects before a seal", use().Objects, 0)
 		v.calls("POST /history/plain/seal", nil, 409)
 		v.calls("POST /history/events/seal", nil, 200, ": 3.")
-		c.poll(time.Minute, time.Second, "all is in the bucket only", func() bool { return use().Objects == 3 && use().LocalBytes == 0 })
-		c.sleep(20 * time.Second)
+		c.Await(time.Minute, time.Second, "all is in the bucket only", func() bool { return use().Objects == 3 && use().LocalBytes == 0 })
+		c.Sleep(20 * time.Second)
 		between := time.Now().UnixMilli()
-		c.batches("events", 1, 50, 20)
-		expectEqual(t, "verified, by the scrub before the topic", sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
+		c.ProduceBatches("events", 1, 50, 20)
+		testbed.ExpectEqual(t, "verified, by the scrub before the topic", sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
 		v.calls("POST /pins"+view.ReadsAllFormats, view.PinRequest{Topic: "events"}, 200)
-		c.send(2, "POST", view.PathVerify+"?depth=listing", "")
-		c.sleep(2 * time.Second)
+		c.HTTP(2, "POST", view.PathVerify+"?depth=listing", "")
+		c.Sleep(2 * time.Second)
 
 		list := sees[view.History](v, "/history?sort=cost")
 		if len(list.Topics) != 1 || list.Untiered != 1 || list.Prices.Currency != "EUR" || list.VerifiedAt < between {
@@ -51,13 +53,13 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 		if math.Abs(row.Use.Cost-stored-3*730) > 1e-9 || list.Total != row.Use {
 			t.Errorf("%+v of %+v", row.Use, list.Total)
 		}
-		c.visitor(2).calls("GET /history", nil, 200, `"prices":null`, `"cost":-1`)
+		newVisitor(c, 2).calls("GET /history", nil, 200, `"prices":null`, `"cost":-1`)
 
 		one := sees[view.TopicHistory](v, "/history/events?retention.ms=10000")
-		expectEqual(t, "months", one.Months, []view.HistoryMonth{
+		testbed.ExpectEqual(t, "months", one.Months, []view.HistoryMonth{
 			{Month: "2000-01", Objects: 3, Bytes: row.Use.RemoteBytes, PlainBytes: row.Use.PlainBytes, Cost: stored},
 		})
-		expectEqual(t, "the shortest retentions", one.Savings[4:], []view.Saving{
+		testbed.ExpectEqual(t, "the shortest retentions", one.Savings[4:], []view.Saving{
 			{RetentionMs: 86_400_000}, {RetentionMs: 10_000, Objects: 3, Bytes: row.Use.RemoteBytes, Cost: stored},
 		})
 		v.calls("GET /history/events?retention.ms=-5", nil, 400)
@@ -68,56 +70,56 @@ func TestHistoryShowsWhatLiesWhereAndWhatItCosts(t *testing.T) {
 }
 
 func TestTheRestoreThatIsShownIsTheOneThatHappens(t *testing.T) {
-	inCluster(t, 1, 1, []string{"firn.tier.checkpoint.interval.ms=1000"}, func(c *cluster) {
-		t := c.t
-		c.begin(1)
-		v := c.visitor(1)
-		c.createTopic("events", 1, tiered(nil))
-		c.createTopic("plain", 1, map[string]string{"remote.storage.enable": "false"})
-		c.batches("events", 0, 0, 60)
-		c.batches("plain", 0, 0, 5)
-		c.sleep(2 * time.Second)
+	testbed.InCluster(t, 1, 1, []string{"firn.tier.checkpoint.interval.ms=1000"}, func(c *testbed.Cluster) {
+		t := c.T
+		c.Begin(1)
+		v := newVisitor(c, 1)
+		c.CreateTopic("events", 1, testbed.Tiered(nil))
+		c.CreateTopic("plain", 1, map[string]string{"remote.storage.enable": "false"})
+		c.ProduceBatches("events", 0, 0, 60)
+		c.ProduceBatches("plain", 0, 0, 5)
+		c.Sleep(2 * time.Second)
 		v.calls("POST /history/events/seal", nil, 200)
-		c.sleep(5 * time.Second)
+		c.Sleep(5 * time.Second)
 		since := time.Now().UnixMilli()
-		c.batches("events", 0, 60, 40)
-		c.standsAt("ahead", "events", 90)
-		c.standsAt("behind", "events", 7)
-		c.sleep(5 * time.Second)
+		c.ProduceBatches("events", 0, 60, 40)
+		c.CommitOffsets("ahead", "events", 90)
+		c.CommitOffsets("behind", "events", 7)
+		c.Sleep(5 * time.Second)
 
-		objects := len(c.objects(""))
+		objects := len(c.Objects(""))
 		preview := sees[view.RestorePreview](v, "/restore")
-		expectEqual(t, "objects after a look", len(c.objects("")), objects)
+		testbed.ExpectEqual(t, "objects after a look", len(c.Objects("")), objects)
 		if len(preview.Topics) != 2 || preview.Lost != 45 || !preview.Checkpoints[0].Used || preview.Checkpoints[0].Topics != 2 ||
 			preview.Topics[0].LostFrom < since || preview.Topics[1].LostFrom >= since {
 			t.Fatalf("%+v", preview)
 		}
-		expectEqual(t, "topics", preview.Topics, []view.RestoreTopic{
+		testbed.ExpectEqual(t, "topics", preview.Topics, []view.RestoreTopic{
 			{Name: "events", Fate: "restored", Offsets: 60, Lost: 40, Bytes: preview.Topics[0].Bytes, LostFrom: preview.Topics[0].LostFrom},
 			{Name: "plain", Fate: "empty", Lost: 5, LostFrom: preview.Topics[1].LostFrom},
 		})
-		expectEqual(t, "groups", preview.Groups, []view.RestoreGroup{
+		testbed.ExpectEqual(t, "groups", preview.Groups, []view.RestoreGroup{
 			{Group: "ahead", Topic: "events", Committed: 90, Restored: 60, MovedBack: true},
 			{Group: "behind", Topic: "events", Committed: 7, Restored: 7},
 		})
-		expectEqual(t, "the command", sees[view.RestorePreview](v, "/restore?topic=events").Command,
-			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", sharedStore, sees[view.Overview](v, "/overview").ClusterID, dataDir))
+		testbed.ExpectEqual(t, "the command", sees[view.RestorePreview](v, "/restore?topic=events").Command,
+			fmt.Sprintf("firn restore --store %s --cluster %s --data-dir %s --topic events", testbed.SharedStore, sees[view.Overview](v, "/overview").ClusterID, machine.DataDir))
 		v.calls("GET /restore?topic=none", nil, 200, "not in the latest checkpoint")
 
 		newest := preview.Checkpoints[0].Key
-		must(t, c.bucket.Delete(c.context(), newest))
-		try(c.bucket.PutIfAbsent(c.context(), newest, []byte("rot"))).orFail(t)
+		testbed.Must(t, c.Bucket.Delete(c.Ctx(), newest))
+		testbed.Try(c.Bucket.PutIfAbsent(c.Ctx(), newest, []byte("rot"))).OrFail(t)
 		if list := sees[view.RestorePreview](v, "/restore").Checkpoints; list[0].Damaged == "" || list[0].Used || !list[1].Used {
 			t.Errorf("with a damaged checkpoint: %+v", list)
 		}
-		c.standsAt("another", "events", 1) // for a whole checkpoint after it
-		c.sleep(5 * time.Second)
+		c.CommitOffsets("another", "events", 1) // for a whole checkpoint after it
+		c.Sleep(5 * time.Second)
 
-		c.crash(loseAllUnsynced, 1)
-		c.wipe(1)
-		c.restore(1, firn.RestoreOptions{})
-		c.begin(1)
-		expectEqual(t, "the end after a restore", c.endOf("events", 0), 60)
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1)
+		testbed.ExpectEqual(t, "the end after a restore", c.EndOf("events", 0), 60)
 		groupOffsets{"ahead": 60, "behind": 7}.expect(c, 1, "events")
 	})
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // groupLedger is what the members of one group say: which partitions they have, and what they have read.
@@ -39,7 +42,7 @@ func (s *scenario) groupLedger() *groupLedger {
 
 // join starts a member of the consumer protocol.
 func (l *groupLedger) join(name, group string, options ...kgo.Opt) *groupMember {
-	l.s.t.Helper()
+	l.s.Helper()
 	return l.joinWith(name, group, append([]kgo.Opt{
 		kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()),
 	}, options...)...)
@@ -47,16 +50,16 @@ func (l *groupLedger) join(name, group string, options ...kgo.Opt) *groupMember 
 
 // joinWith starts a member of either protocol.
 func (l *groupLedger) joinWith(name, group string, options ...kgo.Opt) *groupMember {
-	l.s.t.Helper()
+	l.s.Helper()
 	m := &groupMember{name: name, ledger: l, done: make(chan struct{})}
-	m.client = l.s.client(append([]kgo.Opt{
+	m.client = l.s.Client(append([]kgo.Opt{
 		kgo.ClientID(name), kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 			l.own(m, assigned)
 		}),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, revoked map[string][]int32) {
 			if err := client.CommitUncommittedOffsets(ctx); err != nil {
-				l.s.t.Errorf("member %s commits what it has to give up: %v", name, err)
+				l.s.Errorf("member %s commits what it has to give up: %v", name, err)
 			}
 			l.disown(m, revoked)
 		}),
@@ -82,7 +85,7 @@ func (l *groupLedger) own(m *groupMember, assigned map[string][]int32) {
 		for _, partition := range partitions {
 			tp := fmt.Sprintf("%s-%d", topic, partition)
 			if owner, taken := l.owners[tp]; taken && owner != m {
-				l.s.t.Errorf("member %s gets %s, which member %s has", m.name, tp, owner.name)
+				l.s.Errorf("member %s gets %s, which member %s has", m.name, tp, owner.name)
 			}
 			l.owners[tp] = m
 		}
@@ -127,14 +130,14 @@ func (l *groupLedger) shares(members ...*groupMember) []int {
 
 // expectShares waits until the members have so many partitions.
 func (l *groupLedger) expectShares(want []int, members ...*groupMember) {
-	l.s.t.Helper()
-	l.s.eventually(fmt.Sprintf("shares of %v", want), func() bool { return slices.Equal(l.shares(members...), want) })
+	l.s.Helper()
+	eventually(l.s.Clients, fmt.Sprintf("shares of %v", want), func() bool { return slices.Equal(l.shares(members...), want) })
 }
 
 // expectRead waits until count records have been read, each just once.
 func (l *groupLedger) expectRead(count int) {
-	l.s.t.Helper()
-	l.s.eventually(fmt.Sprintf("%d records are read", count), func() bool {
+	l.s.Helper()
+	eventually(l.s.Clients, fmt.Sprintf("%d records are read", count), func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.read) == count
@@ -143,7 +146,7 @@ func (l *groupLedger) expectRead(count int) {
 	defer l.mu.Unlock()
 	for record, times := range l.read {
 		if times > 1 {
-			l.s.t.Errorf("%s was read %d times", record, times)
+			l.s.Errorf("%s was read %d times", record, times)
 		}
 	}
 }
@@ -162,35 +165,35 @@ func (m *groupMember) leaveForAWhile(group, instance string) {
 	m.leave()
 	request := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	request.Group, request.MemberID, request.InstanceID, request.MemberEpoch = group, memberID, &instance, -2
-	response := try(request.RequestWith(s.context(), s.client())).orFail(s.t)
-	must(s.t, kerr.ErrorForCode(response.ErrorCode))
+	response := testbed.Try(request.RequestWith(s.Ctx(), s.Client())).OrFail(s.T)
+	s.Must(kerr.ErrorForCode(response.ErrorCode))
 }
 
 func (s *scenario) produceToAll(topic string, partitions int32, each int) {
-	s.t.Helper()
-	producer := s.client()
+	s.Helper()
+	producer := s.Client()
 	var list []*kgo.Record
 	for n := range each {
 		for partition := range partitions {
 			list = append(list, &kgo.Record{Topic: topic, Partition: partition, Value: fmt.Appendf(nil, "%d", n)})
 		}
 	}
-	s.produce(producer, list...)
+	s.Produce(producer, list...)
 }
 
 // describeConsumers asks for a group of the consumer protocol.
 func (s *scenario) describeConsumers(group string) kmsg.ConsumerGroupDescribeResponseGroup {
-	s.t.Helper()
+	s.Helper()
 	request := kmsg.NewPtrConsumerGroupDescribeRequest()
 	request.Groups = []string{group}
-	response := try(request.RequestWith(s.context(), s.client())).orFail(s.t)
+	response := testbed.Try(request.RequestWith(s.Ctx(), s.Client())).OrFail(s.T)
 	return response.Groups[0]
 }
 
 // Members of one group share a topic, another group gets all of it; who comes too late idles, and takes over.
 func TestConsumersShareATopic(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		s.produceToAll("events", 4, 10)
 		group, other := s.groupLedger(), s.groupLedger()
 		topic := kgo.ConsumeTopics("events")
@@ -225,21 +228,21 @@ func TestConsumersShareATopic(t *testing.T) {
 
 // A group outlives its broker: its members go on in their epochs, with what they had.
 func TestConsumersOutliveTheBroker(t *testing.T) {
-	for _, what := range []loss{loseNothing, loseSome, loseAllUnsynced} {
+	for _, what := range []machine.Loss{machine.LoseNothing, machine.LoseSome, machine.LoseAllUnsynced} {
 		t.Run(what.String(), func(t *testing.T) {
 			run(t, 1, nil, func(s *scenario) {
-				s.createTopic("events", 4, nil)
+				s.CreateTopic("events", 4, nil)
 				s.produceToAll("events", 4, 5)
 				group := s.groupLedger()
 				a, b := group.join("a", "g", kgo.ConsumeTopics("events")), group.join("b", "g", kgo.ConsumeTopics("events"))
 				group.expectShares([]int{2, 2}, a, b)
 				group.expectRead(20)
-				s.sleep(10 * time.Second) // both commit, and neither has anything to say
+				s.Sleep(10 * time.Second) // both commit, and neither has anything to say
 				before := s.describeConsumers("g")
 				s.crash(what)
 				s.produceToAll("events", 4, 5)
 				group.expectRead(40)
-				s.sleep(20 * time.Second)
+				s.Sleep(20 * time.Second)
 				after := s.describeConsumers("g")
 				if before.State != "Stable" || after.State != "Stable" || before.Epoch != after.Epoch {
 					t.Errorf("the group was %s in epoch %d and is %s in %d", before.State, before.Epoch, after.State, after.Epoch)
@@ -260,7 +263,7 @@ func TestConsumersOutliveTheBroker(t *testing.T) {
 func TestGR10ExpressionsOfMembers(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
 		for _, topic := range []string{"topic-1", "topic-2", "other"} {
-			s.createTopic(topic, 1, nil)
+			s.CreateTopic(topic, 1, nil)
 		}
 		group := s.groupLedger()
 		a := group.join("a", "g", kgo.ConsumeRegex(), kgo.ConsumeTopics("^topic.*"))
@@ -269,7 +272,7 @@ func TestGR10ExpressionsOfMembers(t *testing.T) {
 		if regex := described.SubscribedTopicRegex; regex == nil || *regex == "" {
 			t.Fatalf("the client resolves its expression itself: %+v", described)
 		}
-		s.createTopic("topic-3", 2, nil)
+		s.CreateTopic("topic-3", 2, nil)
 		group.expectShares([]int{4}, a)
 		a.leave()
 	})
@@ -278,7 +281,7 @@ func TestGR10ExpressionsOfMembers(t *testing.T) {
 // A static member that restarts in its session finds its partitions where it left them, and nobody else notices.
 func TestStaticConsumersReturn(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 		a := group.join("a", "g", topic, kgo.InstanceID("i"))
 		b := group.join("b", "g", topic)
@@ -290,10 +293,10 @@ func TestStaticConsumersReturn(t *testing.T) {
 			maps.DeleteFunc(owned, func(_ string, owner *groupMember) bool { return owner != m })
 			return slices.Sorted(maps.Keys(owned))
 		}
-		s.sleep(10 * time.Second)
+		s.Sleep(10 * time.Second)
 		before, epoch := had(a), s.describeConsumers("g").Epoch
 		a.leaveForAWhile("g", "i")
-		s.sleep(20 * time.Second)
+		s.Sleep(20 * time.Second)
 		group.expectShares([]int{2}, b)
 		again := group.join("again", "g", topic, kgo.InstanceID("i"))
 		group.expectShares([]int{2, 2}, again, b)
@@ -304,7 +307,7 @@ func TestStaticConsumersReturn(t *testing.T) {
 			t.Errorf("the group has gone from epoch %d to %d", epoch, after)
 		}
 		again.leaveForAWhile("g", "i")
-		s.sleep(time.Minute) // it does not come back
+		s.Sleep(time.Minute) // it does not come back
 		group.expectShares([]int{4}, b)
 		b.leave()
 	})
@@ -314,13 +317,13 @@ func TestStaticConsumersReturn(t *testing.T) {
 // read twice, and no partition has two readers.
 func TestConsumersGoOverToTheOtherProtocolAndBack(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		s.produceToAll("events", 4, 5)
 		group, topic := s.groupLedger(), kgo.ConsumeTopics("events")
 		old := group.joinWith("old", "g", topic)
 		group.expectShares([]int{4}, old)
 		group.expectRead(20)
-		s.sleep(10 * time.Second)
+		s.Sleep(10 * time.Second)
 
 		next := group.join("next", "g", topic)
 		group.expectShares([]int{2, 2}, old, next)
@@ -330,7 +333,7 @@ func TestConsumersGoOverToTheOtherProtocolAndBack(t *testing.T) {
 		}
 		s.produceToAll("events", 4, 5)
 		group.expectRead(40)
-		s.sleep(10 * time.Second)
+		s.Sleep(10 * time.Second)
 		old.leave()
 		group.expectShares([]int{4}, next)
 
@@ -338,10 +341,10 @@ func TestConsumersGoOverToTheOtherProtocolAndBack(t *testing.T) {
 		group.expectShares([]int{2, 2}, again, next)
 		s.produceToAll("events", 4, 5)
 		group.expectRead(60)
-		s.sleep(10 * time.Second)
+		s.Sleep(10 * time.Second)
 		next.leave()
 		group.expectShares([]int{4}, again)
-		groups := try(s.admin().DescribeGroups(s.context(), "g")).orFail(s.t)
+		groups := testbed.Try(s.Admin().DescribeGroups(s.Ctx(), "g")).OrFail(s.T)
 		if g := groups["g"]; g.Err != nil || g.State != "Stable" || len(g.Members) != 1 {
 			t.Errorf("the group of one classic member is %+v", g)
 		}

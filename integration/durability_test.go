@@ -18,22 +18,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 func TestACleanStopChangesNothing(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 2, nil)
-		first, second := numbered("events", 0, 0, 1000, 100), numbered("events", 1, 0, 10, 100)
-		s.produce(s.client(), first...)
-		s.produce(s.client(), second...)
-		epoch := s.leaderEpoch("events", 0)
+		s.CreateTopic("events", 2, nil)
+		first, second := testbed.Numbered("events", 0, 0, 1000, 100), testbed.Numbered("events", 1, 0, 10, 100)
+		s.Produce(s.Client(), first...)
+		s.Produce(s.Client(), second...)
+		epoch := s.LeaderEpoch("events", 0)
 		for range 2 {
 			s.restart()
-			expectSame(t, s.read("events", 0, 0), first)
-			expectSame(t, s.read("events", 1, 0), second)
+			testbed.ExpectSame(t, s.Read("events", 0, 0), first)
+			testbed.ExpectSame(t, s.Read("events", 1, 0), second)
 		}
-		if now := s.leaderEpoch("events", 0); now != epoch {
+		if now := s.LeaderEpoch("events", 0); now != epoch {
 			t.Errorf("leader epoch %d after a clean stop, want %d as before", now, epoch)
 		}
 		s.stop()
@@ -42,22 +44,22 @@ func TestACleanStopChangesNothing(t *testing.T) {
 }
 
 func TestAnUncleanStopBeginsOneNewLeaderEpoch(t *testing.T) {
-	for what := range loss(numberOfLossKinds) {
+	for what := range machine.Loss(numberOfLossKinds) {
 		t.Run(what.String(), func(t *testing.T) {
 			run(t, 2, nil, func(s *scenario) {
-				s.createTopic("events", 2, nil)
-				sent := numbered("events", 0, 0, 1000, 100)
-				s.produce(s.client(), sent...)
-				before := s.leaderEpoch("events", 0)
+				s.CreateTopic("events", 2, nil)
+				sent := testbed.Numbered("events", 0, 0, 1000, 100)
+				s.Produce(s.Client(), sent...)
+				before := s.LeaderEpoch("events", 0)
 				s.crash(what)
 				for partition := range int32(2) {
-					if now := s.leaderEpoch("events", partition); now != before+1 {
+					if now := s.LeaderEpoch("events", partition); now != before+1 {
 						t.Errorf("partition %d has leader epoch %d, want %d", partition, now, before+1)
 					}
 				}
-				expectSame(t, s.read("events", 0, 0), sent)
+				testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
 				s.restart()
-				if now := s.leaderEpoch("events", 0); now != before+1 {
+				if now := s.LeaderEpoch("events", 0); now != before+1 {
 					t.Errorf("leader epoch %d after a clean stop, want %d", now, before+1)
 				}
 			})
@@ -74,22 +76,22 @@ func TestWhatWasAcknowledgedOrReadOutlivesPowerCuts(t *testing.T) {
 			run(t, seed, nil, func(s *scenario) {
 				var known ledger
 				countdown := s.cutAtFileOperation()
-				s.createTopic("events", 1, map[string]string{
+				s.CreateTopic("events", 1, map[string]string{
 					"internal.segment.bytes": "5000", "index.interval.bytes": "300",
 				})
-				stopFollowing := s.follow("events", 0, &known)
-				producer := s.stream(&known, kgo.ProducerBatchMaxBytes(4000)) // a batch fits into a segment
+				stopFollowing := follow(s.Clients, "events", 0, &known)
+				producer := newStream(s.Clients, &known, kgo.ProducerBatchMaxBytes(4000)) // a batch fits into a segment
 				for round := range rounds {
-					countdown.Store(1 + s.random.Int64N(60))
+					countdown.Store(1 + s.Random.Int64N(60))
 					for i := range 25 {
-						producer.send(numbered("events", 0, 1000*round+10*i, 1+s.random.IntN(10), s.random.IntN(300))...)
-						time.Sleep(time.Duration(s.random.IntN(5)) * time.Millisecond)
+						producer.send(testbed.Numbered("events", 0, 1000*round+10*i, 1+s.Random.IntN(10), s.Random.IntN(300))...)
+						time.Sleep(time.Duration(s.Random.IntN(5)) * time.Millisecond)
 					}
 					s.crash(loseAnything) // here, if it did not come to it before
 				}
 				countdown.Store(0)
 				producer.wait()
-				records := s.read("events", 0, 0)
+				records := s.Read("events", 0, 0)
 				known.check(t, 0, records)
 				expectOnceInOrder(t, records, producer.sent)
 				stopFollowing()
@@ -124,13 +126,13 @@ func (s *scenario) cutAtFileOperation() *atomic.Int64 {
 }
 
 func TestPD10ARetryAfterACrashIsStoredOnce(t *testing.T) {
-	for what := range loss(numberOfLossKinds) {
+	for what := range machine.Loss(numberOfLossKinds) {
 		t.Run(what.String(), func(t *testing.T) {
 			run(t, 3, nil, func(s *scenario) {
-				s.createTopic("events", 1, nil)
-				s.produce(s.client(), numbered("events", 0, 0, 7, 100)...)
-				init := try(kmsg.NewPtrInitProducerIDRequest().RequestWith(s.context(), s.client())).orFail(t)
-				must(t, kerr.ErrorForCode(init.ErrorCode))
+				s.CreateTopic("events", 1, nil)
+				s.Produce(s.Client(), testbed.Numbered("events", 0, 0, 7, 100)...)
+				init := testbed.Try(kmsg.NewPtrInitProducerIDRequest().RequestWith(s.Ctx(), s.Client())).OrFail(t)
+				testbed.Must(t, kerr.ErrorForCode(init.ErrorCode))
 				batch := func(sequence int32) []byte {
 					builder := record.NewBuilder(record.BuilderOptions{
 						LeaderEpoch: -1, ProducerID: init.ProducerID, ProducerEpoch: init.ProducerEpoch, BaseSequence: sequence,
@@ -157,7 +159,7 @@ func TestPD10ARetryAfterACrashIsStoredOnce(t *testing.T) {
 				if base, err := s.produceBatch("events", batch(70)); err != nil || base != 77 {
 					t.Error("the next batch was answered with", base, err)
 				}
-				records := s.read("events", 0, 0)
+				records := s.Read("events", 0, 0)
 				for i, record := range records[7:] {
 					if want := fmt.Sprint("sequence ", i); string(record.Value) != want {
 						t.Fatalf("offset %d is %q, want %q", record.Offset, record.Value, want)
@@ -173,34 +175,34 @@ func TestPD10ARetryAfterACrashIsStoredOnce(t *testing.T) {
 
 // produceBatch sends one record batch as it is to partition 0 of a topic, with acks=all.
 func (s *scenario) produceBatch(topic string, batch []byte) (baseOffset int64, err error) {
-	s.t.Helper()
-	client := s.client()
+	s.Helper()
+	client := s.Client()
 	defer client.Close()
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, 10_000
-	metadata := try(s.admin().ListTopics(s.context(), topic)).orFail(s.t)
+	metadata := testbed.Try(s.Admin().ListTopics(s.Ctx(), topic)).OrFail(s.T)
 	reqTopic := kmsg.NewProduceRequestTopic()
 	reqTopic.Topic, reqTopic.TopicID = topic, metadata[topic].ID
 	reqPartition := kmsg.NewProduceRequestTopicPartition()
 	reqPartition.Records = batch
 	reqTopic.Partitions = append(reqTopic.Partitions, reqPartition)
 	req.Topics = append(req.Topics, reqTopic)
-	res := try(req.RequestWith(s.context(), client)).orFail(s.t)
+	res := testbed.Try(req.RequestWith(s.Ctx(), client)).OrFail(s.T)
 	answer := res.Topics[0].Partitions[0]
 	return answer.BaseOffset, kerr.ErrorForCode(answer.ErrorCode)
 }
 
 func TestASecondNodeOnTheSameDataIsRefused(t *testing.T) {
 	run(t, 4, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		second := s.twin("other")
 		if _, err := second.tryStart(); !errors.Is(err, vfs.ErrLocked) || !strings.Contains(err.Error(), "data") {
 			t.Errorf("the second node was answered with %v", err)
 		}
-		sent := numbered("events", 0, 0, 10, 10)
-		s.produce(s.client(), sent...)
-		s.crash(loseNothing) // a lock goes with its holder
-		expectSame(t, s.read("events", 0, 0), sent)
+		sent := testbed.Numbered("events", 0, 0, 10, 10)
+		s.Produce(s.Client(), sent...)
+		s.crash(machine.LoseNothing) // a lock goes with its holder
+		testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
 	})
 }
 
@@ -229,22 +231,22 @@ func TestCR01IndexesThatAreGoneOrDamagedAreRebuilt(t *testing.T) {
 	for how, damage := range damages {
 		t.Run(how, func(t *testing.T) {
 			run(t, 5, nil, func(s *scenario) {
-				s.createTopic("events", 1, map[string]string{
+				s.CreateTopic("events", 1, map[string]string{
 					"internal.segment.bytes": "20000", "index.interval.bytes": "100", "retention.ms": "-1",
 				})
-				sent := numbered("events", 0, 0, 500, 100)
+				sent := testbed.Numbered("events", 0, 0, 500, 100)
 				for i := range sent {
 					sent[i].Timestamp = time.UnixMilli(1_000_000 + int64(i))
 				}
 				for some := range chunks(sent, 5) {
-					s.produce(s.client(), some...)
+					s.Produce(s.Client(), some...)
 				}
 				s.stop()
-				folder := path.Join(dataDir, "log", "events-0")
+				folder := path.Join(machine.DataDir, "log", "events-0")
 				damaged := 0
-				for _, name := range try(s.disks.Files.List(folder)).orFail(t) {
+				for _, name := range testbed.Try(s.disks.Files.List(folder)).OrFail(t) {
 					if ext := path.Ext(name); ext == ".index" || ext == ".timeindex" {
-						must(t, damage(s.disks.Files, path.Join(folder, name)))
+						testbed.Must(t, damage(s.disks.Files, path.Join(folder, name)))
 						damaged++
 					}
 				}
@@ -252,10 +254,10 @@ func TestCR01IndexesThatAreGoneOrDamagedAreRebuilt(t *testing.T) {
 					t.Fatalf("only %d indexes", damaged)
 				}
 				s.start()
-				expectSame(t, s.read("events", 0, 0), sent)
+				testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
 				for _, offset := range []int64{0, 1, 250, 499} {
-					expectSame(t, s.read("events", 0, offset)[:1], sent[offset:offset+1])
-					found := try(s.admin().ListOffsetsAfterMilli(s.context(), 1_000_000+offset, "events")).orFail(t)
+					testbed.ExpectSame(t, s.Read("events", 0, offset)[:1], sent[offset:offset+1])
+					found := testbed.Try(s.Admin().ListOffsetsAfterMilli(s.Ctx(), 1_000_000+offset, "events")).OrFail(t)
 					if got, _ := found.Lookup("events", 0); got.Offset != offset {
 						t.Errorf("time %d is at offset %d, want %d", 1_000_000+offset, got.Offset, offset)
 					}
@@ -291,29 +293,29 @@ func chunks(records []*kgo.Record, size int) func(yield func([]*kgo.Record) bool
 // and the others serve.
 func TestCR04DamageBelowTheFlushedOffset(t *testing.T) {
 	run(t, 6, nil, func(s *scenario) {
-		s.createTopic("events", 2, nil)
-		sent := numbered("events", 1, 0, 100, 100)
+		s.CreateTopic("events", 2, nil)
+		sent := testbed.Numbered("events", 1, 0, 100, 100)
 		for i := range 100 {
-			s.produce(s.client(), numbered("events", 0, i, 1, 100)...)
+			s.Produce(s.Client(), testbed.Numbered("events", 0, i, 1, 100)...)
 		}
-		s.produce(s.client(), sent...)
-		s.sleep(5 * time.Second) // the flushed offset goes to the state database
-		s.powerOff(loseNothing)
+		s.Produce(s.Client(), sent...)
+		s.Sleep(5 * time.Second) // the flushed offset goes to the state database
+		s.powerOff(machine.LoseNothing)
 		s.bury()
-		name := path.Join(dataDir, "log", "events-0", "00000000000000000000.log")
-		before := try(vfs.ReadFile(s.disks.Files, name)).orFail(t)
-		must(t, rewrite(s.disks.Files, name, func(b []byte) []byte {
+		name := path.Join(machine.DataDir, "log", "events-0", "00000000000000000000.log")
+		before := testbed.Try(vfs.ReadFile(s.disks.Files, name)).OrFail(t)
+		testbed.Must(t, rewrite(s.disks.Files, name, func(b []byte) []byte {
 			b[len(b)/2] ^= 0x10
 			return b
 		}))
 		s.start()
-		expectSame(t, s.read("events", 1, 0), sent)
-		err := s.client(kgo.RecordRetries(1)).ProduceSync(s.context(), numbered("events", 0, 0, 1, 1)...).FirstErr()
+		testbed.ExpectSame(t, s.Read("events", 1, 0), sent)
+		err := s.Client(kgo.RecordRetries(1)).ProduceSync(s.Ctx(), testbed.Numbered("events", 0, 0, 1, 1)...).FirstErr()
 		if !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("producing to the damaged log was answered with %v", err)
 		}
 		s.stop()
-		after := try(vfs.ReadFile(s.disks.Files, name)).orFail(t)
+		after := testbed.Try(vfs.ReadFile(s.disks.Files, name)).OrFail(t)
 		if len(after) != len(before) {
 			t.Errorf("the damaged log has %d bytes, of %d", len(after), len(before))
 		}
@@ -322,15 +324,15 @@ func TestCR04DamageBelowTheFlushedOffset(t *testing.T) {
 
 func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 	run(t, 7, []string{"firn.log.dirs.reserve.bytes=1000000"}, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		sent := numbered("events", 0, 0, 100, 1000)
-		s.produce(s.client(), sent...)
+		s.CreateTopic("events", 1, nil)
+		sent := testbed.Numbered("events", 0, 0, 100, 1000)
+		s.Produce(s.Client(), sent...)
 		s.disks.Files.SetFreeBytes(1_500_000)
-		producer := s.client(kgo.RecordRetries(2), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		producer := s.Client(kgo.RecordRetries(2), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		var rejected error
 		for round := 0; rejected == nil && round < 1000; round++ {
-			batch := numbered("events", 0, 100+10*round, 10, 1000)
-			if rejected = producer.ProduceSync(s.context(), batch...).FirstErr(); rejected == nil {
+			batch := testbed.Numbered("events", 0, 100+10*round, 10, 1000)
+			if rejected = producer.ProduceSync(s.Ctx(), batch...).FirstErr(); rejected == nil {
 				sent = append(sent, batch...)
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -338,13 +340,13 @@ func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 		if !errors.Is(rejected, kerr.KafkaStorageError) {
 			t.Fatalf("a full disk was answered with %v", rejected)
 		}
-		expectSame(t, s.read("events", 0, 0), sent)
-		s.createTopic("more", 1, nil)
+		testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
+		s.CreateTopic("more", 1, nil)
 		s.disks.Files.SetFreeBytes(1 << 30)
-		s.sleep(5 * time.Second)
-		more := numbered("events", 0, 50_000, 10, 1000)
-		s.produce(s.client(), more...)
-		expectSame(t, s.read("events", 0, 0), append(sent, more...))
+		s.Sleep(5 * time.Second)
+		more := testbed.Numbered("events", 0, 50_000, 10, 1000)
+		s.Produce(s.Client(), more...)
+		testbed.ExpectSame(t, s.Read("events", 0, 0), append(sent, more...))
 		select {
 		case <-s.node.Failed():
 			t.Error("the node has failed")
@@ -356,12 +358,12 @@ func TestCR08AFullDiskRefusesWritesAndNothingElse(t *testing.T) {
 // TestAStopWithConsumersWaitingIsPrompt stops a broker at which ten consumers wait for records for a long time.
 func TestAStopWithConsumersWaitingIsPrompt(t *testing.T) {
 	run(t, 8, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		for range 10 {
-			s.client(kgo.FetchMaxWait(5*time.Minute),
+			s.Client(kgo.FetchMaxWait(5*time.Minute),
 				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"events": {0: kgo.NewOffset().At(0)}}))
 		}
-		s.sleep(10 * time.Second)
+		s.Sleep(10 * time.Second)
 		began := time.Now()
 		s.stop()
 		if took := time.Since(began); took > time.Second {

@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // TestExactlyOnceThroughPowerCuts: what is read, copied and committed in transactions is in the copy once, wherever the
@@ -19,9 +22,9 @@ func TestExactlyOnceThroughPowerCuts(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, 400+seed, nil, func(s *scenario) {
 				countdown := s.cutAtFileOperation()
-				s.createTopic("in", 2, nil)
-				s.createTopic("out", 2, nil)
-				ctx, stop := context.WithCancel(s.context())
+				s.CreateTopic("in", 2, nil)
+				s.CreateTopic("out", 2, nil)
+				ctx, stop := context.WithCancel(s.Ctx())
 				copied := make(chan struct{})
 				go func() {
 					defer close(copied)
@@ -29,18 +32,18 @@ func TestExactlyOnceThroughPowerCuts(t *testing.T) {
 				}()
 				defer func() { <-copied }()
 				defer stop()
-				producer := s.client()
+				producer := s.Client()
 				const bursts, burst = 12, 10
 				for i := range bursts {
 					for partition := range int32(2) {
-						s.produce(producer, numbered("in", partition, i*burst, burst, 10)...)
+						s.Produce(producer, testbed.Numbered("in", partition, i*burst, burst, 10)...)
 					}
-					countdown.Store(1 + s.random.Int64N(60))
-					s.sleep(time.Duration(1+s.random.IntN(5)) * time.Second)
+					countdown.Store(1 + s.Random.Int64N(60))
+					s.Sleep(time.Duration(1+s.Random.IntN(5)) * time.Second)
 					countdown.Store(0)
 					if s.isOff() {
-						s.crash(loseNothing)
-					} else if s.random.IntN(4) == 0 {
+						s.crash(machine.LoseNothing)
+					} else if s.Random.IntN(4) == 0 {
 						s.restart()
 					}
 				}
@@ -54,19 +57,19 @@ func TestExactlyOnceThroughPowerCuts(t *testing.T) {
 // cannot go on.
 func (s *scenario) copyInTransactions(ctx context.Context) {
 	for ctx.Err() == nil {
-		session, err := kgo.NewGroupTransactSession(s.options(
+		session, err := kgo.NewGroupTransactSession(s.Options(
 			kgo.TransactionalID("copier"), kgo.TransactionTimeout(20*time.Second),
 			kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
 			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		)...)
 		if err != nil {
-			s.t.Error(err)
+			s.Error(err)
 			return
 		}
 		for err = nil; err == nil; {
 			err = copyOnce(ctx, session)
 		}
-		s.t.Logf("the copy begins anew: %v", err)
+		s.Logf("the copy begins anew: %v", err)
 		session.Close()
 	}
 }
@@ -93,20 +96,20 @@ func copyOnce(ctx context.Context, session *kgo.GroupTransactSession) error {
 // expectEachOnce reads what is committed until there is nothing more, and compares it with what has been sent: count
 // records with different keys and partitions.
 func (s *scenario) expectEachOnce(topic string, count int) {
-	s.t.Helper()
-	consumer := s.client(
+	s.Helper()
+	consumer := s.Client(
 		kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 	)
 	seen := map[string]int{}
 	poll := func() {
-		ctx, cancel := context.WithTimeout(s.context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(s.Ctx(), 5*time.Second)
 		defer cancel()
 		consumer.PollFetches(ctx).EachRecord(func(record *kgo.Record) {
 			seen[fmt.Sprintf("%d %s", record.Partition, record.Key)]++
 		})
 	}
-	s.eventually("everything is copied", func() bool {
+	eventually(s.Clients, "everything is copied", func() bool {
 		poll()
 		return len(seen) >= count
 	})
@@ -115,26 +118,26 @@ func (s *scenario) expectEachOnce(topic string, count int) {
 	}
 	for key, times := range seen {
 		if times != 1 {
-			s.t.Errorf("%s was copied %d times", key, times)
+			s.Errorf("%s was copied %d times", key, times)
 		}
 	}
 	if len(seen) != count {
-		s.t.Errorf("%d records, want %d", len(seen), count)
+		s.Errorf("%d records, want %d", len(seen), count)
 	}
 }
 
 // TestCommittedOffsetsSurvivePowerCuts: what a commit was answered is what is fetched ever after, or something newer.
 func TestCommittedOffsetsSurvivePowerCuts(t *testing.T) {
 	run(t, 410, []string{"offsets.topic.num.partitions=3"}, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		countdown := s.cutAtFileOperation()
 		var answered, sent int64
 		for range 25 {
-			countdown.Store(1 + s.random.Int64N(40))
-			admin := s.admin()
-			for range 1 + s.random.IntN(10) {
+			countdown.Store(1 + s.Random.Int64N(40))
+			admin := s.Admin()
+			for range 1 + s.Random.IntN(10) {
 				sent++
-				ctx, cancel := context.WithTimeout(s.context(), 10*time.Second)
+				ctx, cancel := context.WithTimeout(s.Ctx(), 10*time.Second)
 				if err := commitOffset(ctx, admin, sent); err == nil {
 					answered = sent
 				}
@@ -142,11 +145,11 @@ func TestCommittedOffsetsSurvivePowerCuts(t *testing.T) {
 			}
 			countdown.Store(0)
 			if s.isOff() {
-				s.crash(loseNothing)
+				s.crash(machine.LoseNothing)
 			} else {
-				s.crash(loseAllUnsynced)
+				s.crash(machine.LoseAllUnsynced)
 			}
-			offsets := try(s.admin().FetchOffsets(s.context(), "g")).orFail(t)
+			offsets := testbed.Try(s.Admin().FetchOffsets(s.Ctx(), "g")).OrFail(t)
 			if at, ok := offsets.Lookup("events", 0); answered > 0 && (!ok || at.At < answered || at.At > sent) {
 				t.Fatalf("offset %d was committed, %d perhaps, and %+v is fetched", answered, sent, at)
 			}

@@ -14,15 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // toCoordinator sends a request until the group's coordinator is there and loaded.
 func (s *scenario) toCoordinator(client *kgo.Client, request kmsg.Request) kmsg.Response {
-	s.t.Helper()
+	s.Helper()
 	var response kmsg.Response
-	s.eventually("the coordinator answers", func() bool {
+	eventually(s.Clients, "the coordinator answers", func() bool {
 		var err error
-		response, err = client.Request(s.context(), request)
+		response, err = client.Request(s.Ctx(), request)
 		return err == nil
 	})
 	return response
@@ -42,14 +45,14 @@ func offsetCommit(group, topic string, partition int32, offset int64, leaderEpoc
 }
 
 func (s *scenario) commitOffset(client *kgo.Client, request *kmsg.OffsetCommitRequest) {
-	s.t.Helper()
-	topics := try(kadm.NewClient(client).ListTopics(s.context())).orFail(s.t)
+	s.Helper()
+	topics := testbed.Try(kadm.NewClient(client).ListTopics(s.Ctx())).OrFail(s.T)
 	for i := range request.Topics {
 		request.Topics[i].TopicID = topics[request.Topics[i].Topic].ID
 	}
 	for _, topic := range s.toCoordinator(client, request).(*kmsg.OffsetCommitResponse).Topics {
 		for _, partition := range topic.Partitions {
-			must(s.t, kerr.ErrorForCode(partition.ErrorCode))
+			s.Must(kerr.ErrorForCode(partition.ErrorCode))
 		}
 	}
 }
@@ -57,8 +60,8 @@ func (s *scenario) commitOffset(client *kgo.Client, request *kmsg.OffsetCommitRe
 // oneGroup asks for a group's offsets in a version: the answer is that of version 8, whatever the version. In version 10
 // the client finds the names for the ids.
 func (s *scenario) oneGroup(version int16, asked kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
-	s.t.Helper()
-	client := s.client(kgo.MaxVersions(pinned(kmsg.OffsetFetch.Int16(), version)))
+	s.Helper()
+	client := s.Client(kgo.MaxVersions(pinned(kmsg.OffsetFetch.Int16(), version)))
 	defer client.Close()
 	request := kmsg.NewPtrOffsetFetchRequest()
 	if version >= 8 {
@@ -113,11 +116,11 @@ func describeOffsets(group kmsg.OffsetFetchResponseGroup) string {
 // Where nothing is committed nothing is wrong: most clients would stop if there were an error.
 func TestOF16OF17WhatIsNotCommittedIsNoErrorInAnyVersion(t *testing.T) {
 	run(t, 61, nil, func(s *scenario) {
-		s.createTopic("t", 3, nil)
-		client := s.client()
+		s.CreateTopic("t", 3, nil)
+		client := s.Client()
 		defer client.Close()
 		s.commitOffset(client, offsetCommit("g", "t", 0, 5, 7))
-		ids := try(kadm.NewClient(client).ListTopics(s.context())).orFail(t)
+		ids := testbed.Try(kadm.NewClient(client).ListTopics(s.Ctx())).OrFail(t)
 		for version := int16(1); version <= 10; version++ {
 			epoch := "7"
 			if version < 5 {
@@ -151,20 +154,20 @@ func TestOF16OF17WhatIsNotCommittedIsNoErrorInAnyVersion(t *testing.T) {
 
 func TestCommitsToWhatDoesNotExist(t *testing.T) {
 	run(t, 62, nil, func(s *scenario) {
-		s.createTopic("t", 1, nil)
-		client := s.client()
+		s.CreateTopic("t", 1, nil)
+		client := s.Client()
 		defer client.Close()
 		request := offsetCommit("g", "t", 0, 5, -1)
 		request.Topics[0].Partitions = append(request.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: 1})
 		request.Topics = append(request.Topics, offsetCommit("g", "gone", 0, 5, -1).Topics...)
-		older := s.client(kgo.MaxVersions(pinned(kmsg.OffsetCommit.Int16(), 9)))
+		older := s.Client(kgo.MaxVersions(pinned(kmsg.OffsetCommit.Int16(), 9)))
 		defer older.Close()
 		topics := s.toCoordinator(older, request).(*kmsg.OffsetCommitResponse).Topics
 		if topics[0].Partitions[0].ErrorCode != 0 || topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code ||
 			topics[1].Partitions[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			t.Errorf("by name: %+v", topics)
 		}
-		ids := try(kadm.NewClient(client).ListTopics(s.context())).orFail(t)
+		ids := testbed.Try(kadm.NewClient(client).ListTopics(s.Ctx())).OrFail(t)
 		request.Topics[0].TopicID, request.Topics[1].TopicID = ids["t"].ID, [16]byte{9}
 		topics = s.toCoordinator(client, request).(*kmsg.OffsetCommitResponse).Topics
 		if topics[0].Partitions[0].ErrorCode != 0 || topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code ||
@@ -177,15 +180,15 @@ func TestCommitsToWhatDoesNotExist(t *testing.T) {
 // What was answered survives the loss of all that was not synced.
 func TestOF14CommittedOffsetsSurviveAPowerCut(t *testing.T) {
 	run(t, 63, nil, func(s *scenario) {
-		s.createTopic("t", 1, nil)
+		s.CreateTopic("t", 1, nil)
 		for offset := range int64(5) {
-			client := s.client()
+			client := s.Client()
 			s.commitOffset(client, offsetCommit("g", "t", 0, offset, -1))
 			client.Close()
-			s.crash(loseAllUnsynced)
-			admin := s.admin()
-			s.eventually("the coordinator is loaded", func() bool {
-				fetched, err := admin.FetchOffsets(s.context(), "g")
+			s.crash(machine.LoseAllUnsynced)
+			admin := s.Admin()
+			eventually(s.Clients, "the coordinator is loaded", func() bool {
+				fetched, err := admin.FetchOffsets(s.Ctx(), "g")
 				if err != nil {
 					return false
 				}
@@ -202,39 +205,39 @@ func TestOF14CommittedOffsetsSurviveAPowerCut(t *testing.T) {
 func TestOF19AGroupReadsATopicThatWasMadeAnew(t *testing.T) {
 	run(t, 64, nil, func(s *scenario) {
 		consume := func(count int) {
-			s.t.Helper()
-			client := s.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+			s.Helper()
+			client := s.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 				kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 			defer client.Close()
-			ctx, cancel := context.WithTimeout(s.context(), 5*time.Minute)
+			ctx, cancel := context.WithTimeout(s.Ctx(), 5*time.Minute)
 			defer cancel()
 			seen := 0
 			for seen < count {
 				fetches := client.PollFetches(ctx)
-				must(t, fetches.Err())
+				testbed.Must(t, fetches.Err())
 				seen += fetches.NumRecords()
 			}
 			if seen != count {
 				t.Errorf("%d records were read, want %d", seen, count)
 			}
-			must(t, client.CommitUncommittedOffsets(ctx))
+			testbed.Must(t, client.CommitUncommittedOffsets(ctx))
 		}
 		produce := func(count int) {
-			client := s.client()
+			client := s.Client()
 			defer client.Close()
 			for range count {
-				must(t, client.ProduceSync(s.context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr())
+				testbed.Must(t, client.ProduceSync(s.Ctx(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr())
 			}
 		}
-		s.createTopic("t", 1, nil)
+		s.CreateTopic("t", 1, nil)
 		produce(10)
 		consume(10)
-		admin := s.admin()
+		admin := s.Admin()
 		defer admin.Close()
-		try(admin.DeleteTopics(s.context(), "t")).orFail(t)
-		s.createTopic("t", 1, nil)
-		s.eventually("the offsets have gone with the topic", func() bool {
-			fetched, err := admin.FetchOffsets(s.context(), "g")
+		testbed.Try(admin.DeleteTopics(s.Ctx(), "t")).OrFail(t)
+		s.CreateTopic("t", 1, nil)
+		eventually(s.Clients, "the offsets have gone with the topic", func() bool {
+			fetched, err := admin.FetchOffsets(s.Ctx(), "g")
 			return err == nil && len(fetched) == 0
 		})
 		produce(5)
@@ -244,28 +247,28 @@ func TestOF19AGroupReadsATopicThatWasMadeAnew(t *testing.T) {
 
 func TestGroupsAreAdministered(t *testing.T) {
 	run(t, 65, nil, func(s *scenario) {
-		s.createTopic("t", 2, nil)
-		client := s.client()
+		s.CreateTopic("t", 2, nil)
+		client := s.Client()
 		admin := kadm.NewClient(client)
 		defer admin.Close()
 		s.commitOffset(client, offsetCommit("g", "t", 0, 5, -1))
 		s.commitOffset(client, offsetCommit("g", "t", 1, 6, -1))
-		listed := try(admin.ListGroups(s.context())).orFail(t)
+		listed := testbed.Try(admin.ListGroups(s.Ctx())).OrFail(t)
 		if got := listed["g"]; got.State != "Empty" {
 			t.Errorf("the group is listed as %+v", got)
 		}
 		gone := kadm.TopicsSet{}
 		gone.Add("t", 1)
-		try(admin.DeleteOffsets(s.context(), "g", gone)).orFail(t)
-		fetched := try(admin.FetchOffsets(s.context(), "g")).orFail(t)
+		testbed.Try(admin.DeleteOffsets(s.Ctx(), "g", gone)).OrFail(t)
+		fetched := testbed.Try(admin.FetchOffsets(s.Ctx(), "g")).OrFail(t)
 		if _, ok := fetched.Lookup("t", 1); ok || len(fetched) != 1 {
 			t.Errorf("what is left: %+v", fetched)
 		}
-		deleted := try(admin.DeleteGroups(s.context(), "g", "nobody")).orFail(t)
+		deleted := testbed.Try(admin.DeleteGroups(s.Ctx(), "g", "nobody")).OrFail(t)
 		if deleted["g"].Err != nil || !errors.Is(deleted["nobody"].Err, kerr.GroupIDNotFound) {
 			t.Errorf("deleted: %+v", deleted)
 		}
-		if listed := try(admin.ListGroups(s.context())).orFail(t); len(listed) != 0 {
+		if listed := testbed.Try(admin.ListGroups(s.Ctx())).OrFail(t); len(listed) != 0 {
 			t.Errorf("groups at the end: %+v", listed)
 		}
 	})

@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // alterGroup sets settings of a group, given as names and values; an empty value takes one back.
 func (s *scenario) alterGroup(client *kgo.Client, group string, settings ...string) int16 {
-	s.t.Helper()
+	s.Helper()
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceType(32), group
@@ -28,7 +30,7 @@ func (s *scenario) alterGroup(client *kgo.Client, group string, settings ...stri
 		resource.Configs = append(resource.Configs, change)
 	}
 	request.Resources = append(request.Resources, resource)
-	return try(request.RequestWith(s.context(), client)).orFail(s.t).Resources[0].ErrorCode
+	return testbed.Try(request.RequestWith(s.Ctx(), client)).OrFail(s.T).Resources[0].ErrorCode
 }
 
 // heartbeatOf is a heartbeat of the consumer protocol; that of epoch 0 joins.
@@ -47,8 +49,8 @@ func heartbeatOf(group, member string, epoch int32) *kmsg.ConsumerGroupHeartbeat
 func TestSettingsOfAGroupActWhileItLives(t *testing.T) {
 	bounds := []string{"group.consumer.min.session.timeout.ms=1000", "group.consumer.min.heartbeat.interval.ms=100"}
 	run(t, 71, bounds, func(s *scenario) {
-		s.createTopic("t", 4, nil)
-		client := s.client()
+		s.CreateTopic("t", 4, nil)
+		client := s.Client()
 		beat := func(group, member string, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
 			return s.toCoordinator(client, heartbeatOf(group, member, epoch)).(*kmsg.ConsumerGroupHeartbeatResponse)
 		}
@@ -65,7 +67,7 @@ func TestSettingsOfAGroupActWhileItLives(t *testing.T) {
 		s.wantCode("interval", s.alterGroup(client, "g", "consumer.heartbeat.interval.ms", "300"), nil)
 		s.wantCode("session", s.alterGroup(client, "g", "consumer.session.timeout.ms", "2000"), nil)
 		expectInterval("altered", beat("g", "a", 2), 300)
-		s.sleep(2*time.Second + 100*time.Millisecond)
+		s.Sleep(2*time.Second + 100*time.Millisecond)
 		s.wantCode("silent for its session", beat("g", "a", 2).ErrorCode, kerr.UnknownMemberID)
 
 		s.restart()
@@ -85,8 +87,8 @@ func TestSettingsOfAGroupActWhileItLives(t *testing.T) {
 // group.consumer.assignment.interval.ms says now.
 func TestTheAssignmentIntervalFollowsTheBroker(t *testing.T) {
 	run(t, 72, nil, func(s *scenario) {
-		s.createTopic("t", 4, nil)
-		client := s.client()
+		s.CreateTopic("t", 4, nil)
+		client := s.Client()
 		assigning := func() bool { return s.describeConsumers("g").State == "Assigning" }
 		joins := func(member string) {
 			t.Helper()
@@ -98,25 +100,25 @@ func TestTheAssignmentIntervalFollowsTheBroker(t *testing.T) {
 		if !assigning() {
 			t.Error("a second later there would be an assignment, not at once")
 		}
-		s.sleep(time.Second)
+		s.Sleep(time.Second)
 		if assigning() {
 			t.Error("there is no assignment after the default of a second")
 		}
 		broker := func(value *string) {
 			t.Helper()
-			altered := try(s.admin().AlterBrokerConfigs(s.context(), []kadm.AlterConfig{
+			altered := testbed.Try(s.Admin().AlterBrokerConfigs(s.Ctx(), []kadm.AlterConfig{
 				{Name: "group.consumer.assignment.interval.ms", Value: value},
-			})).orFail(t)
-			must(t, altered[0].Err)
+			})).OrFail(t)
+			testbed.Must(t, altered[0].Err)
 		}
 		ten, none := "10000", "0"
 		broker(&ten)
 		joins("c")
-		s.sleep(8 * time.Second)
+		s.Sleep(8 * time.Second)
 		if !assigning() {
 			t.Error("an assignment comes before the interval that was set is over")
 		}
-		s.sleep(2 * time.Second)
+		s.Sleep(2 * time.Second)
 		if assigning() {
 			t.Error("there is no assignment after the interval that was set")
 		}

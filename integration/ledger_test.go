@@ -1,5 +1,3 @@
-//go:build integration
-
 package integration
 
 import (
@@ -10,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // ledger is what the outside world knows of one partition: what was acknowledged to a producer, and what a consumer has
@@ -33,7 +33,7 @@ func (l *ledger) note(t testing.TB, record *kgo.Record, how string) {
 	}
 	if before, ok := l.known[record.Offset]; ok && before.value != string(record.Value) {
 		t.Errorf("offset %d was %s as %q and is now %s as %q", record.Offset,
-			before.how, shorten([]byte(before.value)), how, shorten(record.Value))
+			before.how, testbed.Shorten([]byte(before.value)), how, testbed.Shorten(record.Value))
 		return
 	}
 	l.known[record.Offset] = fact{value: string(record.Value), how: how}
@@ -63,8 +63,8 @@ func (l *ledger) check(t testing.TB, logStart int64, records []*kgo.Record) {
 }
 
 // follow reads a partition from its start, for as long as the scenario lasts, and tells the ledger.
-func (b *bubble) follow(topic string, partition int32, ledger *ledger) (stop func()) {
-	client := b.client(
+func follow(b *testbed.Clients, topic string, partition int32, ledger *ledger) (stop func()) {
+	client := b.Client(
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(0)}}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 	)
@@ -74,11 +74,11 @@ func (b *bubble) follow(topic string, partition int32, ledger *ledger) (stop fun
 		for ctx.Err() == nil {
 			fetches := client.PollFetches(ctx)
 			if err := fetches.Err(); err != nil && !errors.Is(err, context.Canceled) {
-				b.t.Errorf("consuming %s-%d: %v", topic, partition, err)
+				b.Errorf("consuming %s-%d: %v", topic, partition, err)
 				return
 			}
 			for _, record := range fetches.Records() {
-				ledger.note(b.t, record, "seen by a consumer")
+				ledger.note(b.T, record, "seen by a consumer")
 			}
 		}
 	})
@@ -87,23 +87,23 @@ func (b *bubble) follow(topic string, partition int32, ledger *ledger) (stop fun
 		reading.Wait()
 		client.Close()
 	}
-	b.t.Cleanup(stop) // a test that fails must not leave it behind
+	b.Cleanup(stop) // a test that fails must not leave it behind
 	return stop
 }
 
 // stream is a producer that has one record after the other on its way, and tells the ledger of each acknowledgement. It
 // is idempotent, and outlives the broker.
 type stream struct {
-	b      *bubble
+	b      *testbed.Clients
 	client *kgo.Client
 	ledger *ledger
 	sent   []*kgo.Record
 	flying sync.WaitGroup
 }
 
-func (b *bubble) stream(ledger *ledger, options ...kgo.Opt) *stream {
-	b.t.Helper()
-	return &stream{b: b, ledger: ledger, client: b.client(append([]kgo.Opt{
+func newStream(b *testbed.Clients, ledger *ledger, options ...kgo.Opt) *stream {
+	b.Helper()
+	return &stream{b: b, ledger: ledger, client: b.Client(append([]kgo.Opt{
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(100_000),
 	}, options...)...)}
 }
@@ -119,17 +119,17 @@ func (p *stream) send(records ...*kgo.Record) {
 				if errors.Is(err, kgo.ErrClientClosed) { // the test has failed already
 					return
 				}
-				p.b.t.Errorf("%q was not acknowledged: %v", shorten(record.Value), err)
+				p.b.Errorf("%q was not acknowledged: %v", testbed.Shorten(record.Value), err)
 				return
 			}
-			p.ledger.note(p.b.t, record, "acknowledged")
+			p.ledger.note(p.b.T, record, "acknowledged")
 		})
 	}
 }
 
 // wait returns when everything that was sent is acknowledged.
 func (p *stream) wait() {
-	p.b.t.Helper()
+	p.b.Helper()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -138,6 +138,19 @@ func (p *stream) wait() {
 	select {
 	case <-done:
 	case <-time.After(5 * time.Minute):
-		p.b.t.Fatalf("%d records were never acknowledged", p.client.BufferedProduceRecords())
+		p.b.Fatalf("%d records were never acknowledged", p.client.BufferedProduceRecords())
+	}
+}
+
+// expectOnceInOrder checks that records with the values sent are there, each exactly once and in the order of sending.
+func expectOnceInOrder(t testing.TB, records, sent []*kgo.Record) {
+	t.Helper()
+	if len(records) != len(sent) {
+		t.Errorf("%d records, want %d", len(records), len(sent))
+	}
+	for i := range min(len(records), len(sent)) {
+		if !testbed.SameBytes(records[i].Value, sent[i].Value) {
+			t.Fatalf("offset %d is %q, want %q", i, testbed.Shorten(records[i].Value), testbed.Shorten(sent[i].Value))
+		}
 	}
 }

@@ -34,6 +34,8 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/broker/auth/login"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -43,33 +45,33 @@ func byScram(user, password string) kgo.Opt {
 }
 
 // logsIn reports whether a new client gets in. Any other failure than a refusal ends the test.
-func (b *bubble) logsIn(options ...kgo.Opt) bool {
-	b.t.Helper()
-	err := b.client(options...).Ping(b.context())
+func logsIn(b *testbed.Clients, options ...kgo.Opt) bool {
+	b.Helper()
+	err := b.Client(options...).Ping(b.Ctx())
 	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
-		must(b.t, err)
+		b.Must(err)
 	}
 	return err == nil
 }
 
-func (b *bubble) setScramUser(admin *kadm.Client, user kadm.UpsertSCRAM) {
-	b.t.Helper()
+func setScramUser(b *testbed.Clients, admin *kadm.Client, user kadm.UpsertSCRAM) {
+	b.Helper()
 	user.Mechanism, user.Iterations = kadm.ScramSha512, access.MinIterations
-	must(b.t, try(admin.AlterUserSCRAMs(b.context(), nil, []kadm.UpsertSCRAM{user})).orFail(b.t).Error())
+	b.Must(testbed.Try(admin.AlterUserSCRAMs(b.Ctx(), nil, []kadm.UpsertSCRAM{user})).OrFail(b.T).Error())
 }
 
-func (b *bubble) deleteScramUser(admin *kadm.Client, user string) {
-	b.t.Helper()
+func deleteScramUser(b *testbed.Clients, admin *kadm.Client, user string) {
+	b.Helper()
 	deletions := []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramSha512}}
-	must(b.t, try(admin.AlterUserSCRAMs(b.context(), deletions, nil)).orFail(b.t).Error())
+	b.Must(testbed.Try(admin.AlterUserSCRAMs(b.Ctx(), deletions, nil)).OrFail(b.T).Error())
 }
 
 // tokenIssuer writes a key set, and returns the settings for it and a client's login with tokens of five seconds.
 func tokenIssuer(t *testing.T) (settings []string, option kgo.Opt) {
 	public, private, _ := ed25519.GenerateKey(nil)
 	file := filepath.Join(t.TempDir(), "keys.json")
-	must(t, os.WriteFile(file, try(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}})).orFail(t), 0o600))
-	signer := try(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)).orFail(t)
+	testbed.Must(t, os.WriteFile(file, testbed.Try(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}})).OrFail(t), 0o600))
+	signer := testbed.Try(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)).OrFail(t)
 	settings = []string{
 		"sasl.oauthbearer.jwks.endpoint.url=file://" + file, "sasl.oauthbearer.expected.audience=firn", "sasl.oauthbearer.expected.issuer=us",
 	}
@@ -83,36 +85,36 @@ func tokenIssuer(t *testing.T) (settings []string, option kgo.Opt) {
 // The node has real files, so that all which it stores can be searched: metadata, logs and bucket.
 func TestS26EveryMechanismWorksAndLeavesNoSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, dir := newBubble(t, 1, brokerAddress), t.TempDir()
-		b.network.Delay(brokerHost, clientHost, lan)
+		b, dir := testbed.NewClients(t, 1, brokerAddress), t.TempDir()
+		b.Network.Delay(brokerHost, testbed.ClientHost, testbed.LAN)
 		settings, byToken := tokenIssuer(t)
-		cfg := try(firn.LoadConfig(firn.Sources{DataDir: dir, AddScram: []string{"SCRAM-SHA-512=[name=admin,password=hush-1]"}, Set: append(settings,
+		cfg := testbed.Try(firn.LoadConfig(firn.Sources{DataDir: dir, AddScram: []string{"SCRAM-SHA-512=[name=admin,password=hush-1]"}, Set: append(settings,
 			"listeners=SASL_PLAINTEXT://"+brokerAddress, "firn.http.listener="+httpAddress, "firn.log.dirs.reserve.bytes=0",
 			"firn.object.store=file://"+dir+"/bucket", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER", "connections.max.reauth.ms=8000",
 			`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="hush-2";`,
-		)})).orFail(t)
+		)})).OrFail(t)
 		var log bytes.Buffer
-		node := try(firn.Start(b.context(), cfg, firn.Dependencies{
-			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), Network: b.network.Host(brokerHost),
-		})).orFail(t)
-		defer node.Stop(b.context())
-		admin := kadm.NewClient(b.client(byScram("admin", "hush-1")))
-		salted := try(pbkdf2.Key(sha512.New, "hush-3", []byte("the salt of alice"), access.MinIterations, sha512.Size)).orFail(t)
-		b.setScramUser(admin, kadm.UpsertSCRAM{User: "alice", Salt: []byte("the salt of alice"), SaltedPassword: salted})
-		try(admin.CreateTopic(b.context(), 1, 1, nil, "t")).orFail(t)
+		node := testbed.Try(firn.Start(b.Ctx(), cfg, firn.Dependencies{
+			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), Network: b.Network.Host(brokerHost),
+		})).OrFail(t)
+		defer node.Stop(b.Ctx())
+		admin := kadm.NewClient(b.Client(byScram("admin", "hush-1")))
+		salted := testbed.Try(pbkdf2.Key(sha512.New, "hush-3", []byte("the salt of alice"), access.MinIterations, sha512.Size)).OrFail(t)
+		setScramUser(b, admin, kadm.UpsertSCRAM{User: "alice", Salt: []byte("the salt of alice"), SaltedPassword: salted})
+		testbed.Try(admin.CreateTopic(b.Ctx(), 1, 1, nil, "t")).OrFail(t)
 		for _, option := range []kgo.Opt{byScram("alice", "hush-3"), kgo.SASL(plain.Auth{User: "bob", Pass: "hush-2"}.AsMechanism()), byToken} {
-			client := b.client(option)
+			client := b.Client(option)
 			for range 20 { // through several sessions
-				must(t, client.ProduceSync(b.context(), &kgo.Record{Topic: "t"}).FirstErr())
-				b.sleep(time.Second)
+				testbed.Must(t, client.ProduceSync(b.Ctx(), &kgo.Record{Topic: "t"}).FirstErr())
+				b.Sleep(time.Second)
 			}
 		}
-		if b.logsIn(byScram("alice", "hush-4")) || b.logsIn(kgo.SASL(plain.Auth{User: "hush-2", Pass: "bob"}.AsMechanism())) ||
-			b.client(kgo.SASL(oauth.Auth{Token: "eyJhbGci.hush-5.x"}.AsMechanism())).Ping(b.context()) == nil {
+		if logsIn(b, byScram("alice", "hush-4")) || logsIn(b, kgo.SASL(plain.Auth{User: "hush-2", Pass: "bob"}.AsMechanism())) ||
+			b.Client(kgo.SASL(oauth.Auth{Token: "eyJhbGci.hush-5.x"}.AsMechanism())).Ping(b.Ctx()) == nil {
 			t.Error("a wrong login has passed")
 		}
-		described := try(json.Marshal(try(admin.DescribeBrokerConfigs(b.context(), 1)).orFail(t))).orFail(t)
-		must(t, node.Stop(b.context()))
+		described := testbed.Try(json.Marshal(testbed.Try(admin.DescribeBrokerConfigs(b.Ctx(), 1)).OrFail(t))).OrFail(t)
+		testbed.Must(t, node.Stop(b.Ctx()))
 
 		for _, word := range []string{"User:service", "user set", "the password is wrong", "added bootstrap user"} {
 			if !strings.Contains(log.String(), word) {
@@ -123,7 +125,7 @@ func TestS26EveryMechanismWorksAndLeavesNoSecret(t *testing.T) {
 			t.Error("a client that renews its login was cut off")
 		}
 		places := map[string][]byte{"the log": log.Bytes(), "DescribeConfigs": described}
-		must(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		testbed.Must(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() {
 				places[name], err = os.ReadFile(name)
 			}
@@ -149,50 +151,50 @@ func TestFirstUsersComeOnlyWhileThereAreNone(t *testing.T) {
 		s.stop()
 		s.settings = append(s.settings, "firn.bootstrap.user.file=users")
 		if _, err := s.tryStart(); !errors.Is(err, fs.ErrNotExist) {
-			s.t.Fatalf("a start without the file: %v", err)
+			s.Fatalf("a start without the file: %v", err)
 		}
-		must(s.t, vfs.WriteFileAtomic(s.disks.Files, "users", []byte("admin:first\n")))
-		stored := try(login.NewCredentials("stored", "pw", access.MinIterations, access.ScramSHA512)).orFail(s.t)
-		must(s.t, login.AddFirstUsers(s.disks.Files, dataDir, stored))
+		s.Must(vfs.WriteFileAtomic(s.disks.Files, "users", []byte("admin:first\n")))
+		stored := testbed.Try(login.NewCredentials("stored", "pw", access.MinIterations, access.ScramSHA512)).OrFail(s.T)
+		s.Must(login.AddFirstUsers(s.disks.Files, machine.DataDir, stored))
 		s.start()
-		admin := kadm.NewClient(s.client(byScram("admin", "first")))
-		users := try(admin.DescribeUserSCRAMs(s.context())).orFail(s.t)
-		if len(users) != 2 || len(users["admin"].CredInfos) != 2 || !s.logsIn(byScram("stored", "pw")) {
-			s.t.Errorf("users: %+v", users)
+		admin := kadm.NewClient(s.Client(byScram("admin", "first")))
+		users := testbed.Try(admin.DescribeUserSCRAMs(s.Ctx())).OrFail(s.T)
+		if len(users) != 2 || len(users["admin"].CredInfos) != 2 || !logsIn(s.Clients, byScram("stored", "pw")) {
+			s.Errorf("users: %+v", users)
 		}
-		s.deleteScramUser(admin, "stored")
-		s.setScramUser(admin, kadm.UpsertSCRAM{User: "admin", Password: "second"})
-		if s.restart(); s.logsIn(byScram("stored", "pw")) || s.logsIn(byScram("admin", "first")) {
-			s.t.Error("a start has brought a first user back")
+		deleteScramUser(s.Clients, admin, "stored")
+		setScramUser(s.Clients, admin, kadm.UpsertSCRAM{User: "admin", Password: "second"})
+		if s.restart(); logsIn(s.Clients, byScram("stored", "pw")) || logsIn(s.Clients, byScram("admin", "first")) {
+			s.Error("a start has brought a first user back")
 		}
-		must(s.t, s.disks.Files.Remove("users"))
-		if s.restart(); !s.logsIn(byScram("admin", "second")) {
-			s.t.Error("the new password is lost")
+		s.Must(s.disks.Files.Remove("users"))
+		if s.restart(); !logsIn(s.Clients, byScram("admin", "second")) {
+			s.Error("the new password is lost")
 		}
 	})
 }
 
 // Each node has a user of its own, and every listener wants SCRAM.
 func TestAUserIsDeletedUnderLoadInAClusterThatLogsInByScram(t *testing.T) {
-	inCluster(t, 1, 3, []string{
+	testbed.InCluster(t, 1, 3, []string{
 		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",
 		"sasl.mechanism.controller.protocol=SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512",
 		"firn.bootstrap.user.file=users", "min.insync.replicas=2", "super.users=User:n1;User:n2;User:n3",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
-	}, func(c *cluster) {
-		for _, id := range c.voters {
-			c.member(id).settings = []string{fmt.Sprintf(
+	}, func(c *testbed.Cluster) {
+		for _, id := range c.Voters {
+			c.Member(id).Settings = []string{fmt.Sprintf(
 				`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="n%d" password="pw";`, id)}
-			must(c.t, vfs.WriteFileAtomic(c.member(id).disks.Files, "users", []byte("n1:pw\nn2:pw\nn3:pw\nadmin:pw\n")))
+			c.Must(vfs.WriteFileAtomic(c.Member(id).Disks.Files, "users", []byte("n1:pw\nn2:pw\nn3:pw\nadmin:pw\n")))
 		}
-		c.begin(1, 2, 3)
-		stays := c.client(byScram("admin", "pw"))
+		c.Begin(1, 2, 3)
+		stays := c.Client(byScram("admin", "pw"))
 		admin := kadm.NewClient(stays)
-		c.setScramUser(admin, kadm.UpsertSCRAM{User: "alice", Password: "pw"})
-		try(admin.CreateTopic(c.context(), 3, 3, nil, "t")).orFail(c.t)
-		c.sleep(time.Second)
+		setScramUser(c.Clients, admin, kadm.UpsertSCRAM{User: "alice", Password: "pw"})
+		testbed.Try(admin.CreateTopic(c.Ctx(), 3, 3, nil, "t")).OrFail(c.T)
+		c.Sleep(time.Second)
 		patient := kgo.RetryBackoffFn(func(int) time.Duration { return time.Second }) // each try hashes the password
-		goes := c.client(byScram("alice", "pw"), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(time.Minute), patient)
+		goes := c.Client(byScram("alice", "pw"), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(time.Minute), patient)
 		var written, read atomic.Int64
 		go func() {
 			for fetches := (kgo.Fetches{}); !fetches.IsClientClosed(); fetches = goes.PollFetches(context.Background()) {
@@ -201,28 +203,28 @@ func TestAUserIsDeletedUnderLoadInAClusterThatLogsInByScram(t *testing.T) {
 		}()
 		work := func() {
 			for i := range int32(9) {
-				goes.Produce(c.context(), &kgo.Record{Topic: "t", Partition: i % 3}, func(_ *kgo.Record, err error) {
+				goes.Produce(c.Ctx(), &kgo.Record{Topic: "t", Partition: i % 3}, func(_ *kgo.Record, err error) {
 					if err == nil {
 						written.Add(1)
 					}
 				})
-				must(c.t, stays.ProduceSync(c.context(), &kgo.Record{Topic: "t", Partition: i % 3}).FirstErr())
+				c.Must(stays.ProduceSync(c.Ctx(), &kgo.Record{Topic: "t", Partition: i % 3}).FirstErr())
 			}
-			c.sleep(2 * time.Second)
+			c.Sleep(2 * time.Second)
 		}
 		work()
-		c.deleteScramUser(admin, "alice")
-		c.sleep(time.Second) // for all nodes to hear of it
+		deleteScramUser(c.Clients, admin, "alice")
+		c.Sleep(time.Second) // for all nodes to hear of it
 		if work(); written.Load() != 9 || read.Load() != 18 {
-			c.t.Errorf("alice has written %d and read %d records, want the 9 and 18 from before", written.Load(), read.Load())
+			c.Errorf("alice has written %d and read %d records, want the 9 and 18 from before", written.Load(), read.Load())
 		}
 		goes.Close()
 
-		c.crash(loseNothing, 1, 2, 3)
-		c.begin(1, 2, 3)
-		must(c.t, stays.ProduceSync(c.context(), &kgo.Record{Topic: "t"}).FirstErr())
-		if c.logsIn(byScram("alice", "pw")) {
-			c.t.Error("alice is back")
+		c.Crash(machine.LoseNothing, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.Must(stays.ProduceSync(c.Ctx(), &kgo.Record{Topic: "t"}).FirstErr())
+		if logsIn(c.Clients, byScram("alice", "pw")) {
+			c.Error("alice is back")
 		}
 	})
 }

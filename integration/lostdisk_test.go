@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // Whoever loses the disk of a topic that was idle loses nothing of it: with the settings there are by default its last
@@ -14,18 +15,18 @@ import (
 func TestAnIdleTopicIsWholeAfterItsDiskIsLost(t *testing.T) {
 	run(t, 117, fewJournals, func(s *scenario) {
 		settings := map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"}
-		s.createTopic("idle", 1, settings)
+		s.CreateTopic("idle", 1, settings)
 		settings["remote.copy.lag.ms"] = "86400000"
-		s.createTopic("held", 1, settings)
+		s.CreateTopic("held", 1, settings)
 		sent := s.produceTimed("idle", 0, 5)
 		s.produceTimed("held", 0, 5)
-		s.sleep(time.Hour)
+		s.Sleep(time.Hour)
 		s.checkpointed()
-		if got := s.offsetAt("held", latestTiered); got != -1 {
+		if got := s.offsetAt("held", testbed.LatestTiered); got != -1 {
 			t.Errorf("a topic that is to stay behind by a day is in the bucket up to %d after an hour", got)
 		}
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{})
-		expectSame(t, s.read("idle", 0, 0), sent)
+		testbed.ExpectSame(t, s.Read("idle", 0, 0), sent)
 	})
 }

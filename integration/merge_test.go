@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestSmallObjectsAreMergedAndComeBackFromTheBucket(t *testing.T) {
@@ -19,24 +20,24 @@ func TestSmallObjectsAreMergedAndComeBackFromTheBucket(t *testing.T) {
 	})
 	for _, policy := range []string{"delete", "compact"} {
 		run(t, 81, settings, func(s *scenario) {
-			s.createTopic("events", 1, tiered(map[string]string{"cleanup.policy": policy, "min.cleanable.dirty.ratio": "1"}))
+			s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"cleanup.policy": policy, "min.cleanable.dirty.ratio": "1"}))
 			var sent []*kgo.Record
 			for range 10 {
 				sent = append(sent, s.produceTimed("events", len(sent), 3)...)
-				s.sleep(3 * time.Second)
+				s.Sleep(3 * time.Second)
 			}
 			if objects := s.objects(); len(objects) != 10 {
-				s.t.Fatalf("%s: without merges the bucket has %q", policy, objects)
+				s.Fatalf("%s: without merges the bucket has %q", policy, objects)
 			}
-			must(s.t, s.alterBrokers("firn.tier.merge.bytes", "1000000"))
-			s.eventually("all but the newest object are one", func() bool { return len(s.objects()) == 2 })
+			s.Must(s.alterBrokers("firn.tier.merge.bytes", "1000000"))
+			eventually(s.Clients, "all but the newest object are one", func() bool { return len(s.objects()) == 2 })
 			if got := s.total("firn_tier_merged_objects_total"); got != 9 {
-				s.t.Errorf("%s: %v objects are counted", policy, got)
+				s.Errorf("%s: %v objects are counted", policy, got)
 			}
 			s.expectTimes("events", sent)
 			s.loseDisks()
 			s.restore(firn.RestoreOptions{})
-			expectSame(s.t, s.readTo("events", 0, 0, int64(len(sent))), sent)
+			testbed.ExpectSame(s.T, s.ReadTo("events", 0, 0, int64(len(sent))), sent)
 		})
 	}
 }

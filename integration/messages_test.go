@@ -18,37 +18,38 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/api/apitest"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func linesOf[T any](t *testing.T, body string) (lines []T) {
 	t.Helper()
 	for text := range strings.Lines(body) {
 		var line T
-		must(t, json.Unmarshal([]byte(text), &line))
+		testbed.Must(t, json.Unmarshal([]byte(text), &line))
 		lines = append(lines, line)
 	}
 	return lines
 }
 
 // messages asks node 1 for one page of a search.
-func (c *cluster) messages(search string) (found []view.Message, last view.MessagesUpdate) {
-	c.t.Helper()
-	status, body := c.get(1, view.PathMessages+"/"+search)
+func messages(c *testbed.Cluster, search string) (found []view.Message, last view.MessagesUpdate) {
+	c.Helper()
+	status, body := c.Get(1, view.PathMessages+"/"+search)
 	if status != http.StatusOK {
-		c.t.Fatalf("%s: %d %s", search, status, body)
+		c.Fatalf("%s: %d %s", search, status, body)
 	}
-	for _, last = range linesOf[view.MessagesUpdate](c.t, body) {
+	for _, last = range linesOf[view.MessagesUpdate](c.T, body) {
 		found = append(found, last.Messages...)
 	}
 	if last.Error != "" {
-		c.t.Fatalf("%s: %s", search, last.Error)
+		c.Fatalf("%s: %s", search, last.Error)
 	}
 	return found, last
 }
 
-func (c *cluster) findsValues(search string, want ...string) view.MessagesUpdate {
-	c.t.Helper()
-	found, last := c.messages(search)
+func findsValues(c *testbed.Cluster, search string, want ...string) view.MessagesUpdate {
+	c.Helper()
+	found, last := messages(c, search)
 	var got []string
 	for _, message := range found {
 		if message.Marker != "" {
@@ -57,14 +58,14 @@ func (c *cluster) findsValues(search string, want ...string) view.MessagesUpdate
 		got = append(got, strings.TrimRight(message.Value.Text, "."))
 	}
 	if !slices.Equal(got, want) {
-		c.t.Errorf("%s: %q, want %q", search, got, want)
+		c.Errorf("%s: %q, want %q", search, got, want)
 	}
 	return last
 }
 
 // writeNumbered writes v0, v1, … to three partitions in turn, a second apart, and tells the time of the first.
-func (c *cluster) writeNumbered(topic string, count, padding int) time.Time {
-	client := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+func writeNumbered(c *testbed.Cluster, topic string, count, padding int) time.Time {
+	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(64<<10), kgo.DisableIdempotentWrite())
 	first := time.Now().Add(-time.Hour)
 	var all []*kgo.Record
@@ -74,186 +75,186 @@ func (c *cluster) writeNumbered(topic string, count, padding int) time.Time {
 			Value: fmt.Append(nil, "v", i, strings.Repeat(".", padding)), Headers: []kgo.RecordHeader{{Key: "odd", Value: fmt.Append(nil, i%2)}},
 		})
 	}
-	must(c.t, client.ProduceSync(c.context(), all...).FirstErr())
+	c.Must(client.ProduceSync(c.Ctx(), all...).FirstErr())
 	return first
 }
 
 // browse begins a GET at node 1, whose answer is read as it comes.
-func (c *cluster) browse(user, path string) *http.Response {
-	from := c.network.Host(c.clientHost)
+func browse(c *testbed.Cluster, user, path string) *http.Response {
+	from := c.Network.Host(testbed.ClientHost)
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
 	}}
-	request := try(http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+host(1)+":9644"+path, nil)).orFail(c.t)
+	request := testbed.Try(http.NewRequestWithContext(c.T.Context(), http.MethodGet, "http://"+testbed.HostName(1)+":9644"+path, nil)).OrFail(c.T)
 	if user != "" {
 		request.SetBasicAuth(user, "of-a-test")
 	}
-	return try(client.Do(request)).orFail(c.t)
+	return testbed.Try(client.Do(request)).OrFail(c.T)
 }
 
 func TestCN07AnyNodeSearchesAllPartitionsOnDiskAndInTheBucket(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createTopic("events", 3, tiered(map[string]string{"internal.segment.bytes": "300000"}))
-		first := c.writeNumbered("events", 1200, 4000)
-		c.within(20*time.Minute, "the oldest records are in the bucket only", func() bool {
-			_, body := c.get(1, view.PathTier)
-			tier := linesOf[view.TierStatus](c.t, body)[0].Partitions
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateTopic("events", 3, testbed.Tiered(map[string]string{"internal.segment.bytes": "300000"}))
+		first := writeNumbered(c, "events", 1200, 4000)
+		c.Within(20*time.Minute, "the oldest records are in the bucket only", func() bool {
+			_, body := c.Get(1, view.PathTier)
+			tier := linesOf[view.TierStatus](c.T, body)[0].Partitions
 			return len(tier) == 3 && tier[0].LocalStart > 0 && tier[1].LocalStart > 0 && tier[2].LocalStart > 0
 		})
 		at := func(i int) int64 { return first.Add(time.Duration(i) * time.Second).UnixMilli() }
-		last := c.findsValues("events?limit=4", "v1199", "v1198", "v1197", "v1196")
-		c.findsValues("events?limit=2&cursor="+last.Cursor, "v1195", "v1194")
-		c.findsValues("events?start=oldest&limit=2", "v0", "v1")
-		c.findsValues("events?start=offset&offset=100&limit=4", "v300", "v301", "v302", "v303")
-		c.findsValues("events?start=offset&offset=100&limit=2&partition=2", "v302", "v305")
-		c.findsValues(fmt.Sprintf("events?start=time&time=%d&until=%d", at(500), at(503)), "v500", "v501", "v502")
-		c.findsValues(fmt.Sprintf("events?until=%d", at(2)), "v1", "v0")
-		c.findsValues("events?key=K7&ignore_case=true&header=odd=1&limit=2", "v1197", "v1187")
-		last = c.findsValues(`events?value=^v1?11\.&regex=true`, "v111", "v11")
+		last := findsValues(c, "events?limit=4", "v1199", "v1198", "v1197", "v1196")
+		findsValues(c, "events?limit=2&cursor="+last.Cursor, "v1195", "v1194")
+		findsValues(c, "events?start=oldest&limit=2", "v0", "v1")
+		findsValues(c, "events?start=offset&offset=100&limit=4", "v300", "v301", "v302", "v303")
+		findsValues(c, "events?start=offset&offset=100&limit=2&partition=2", "v302", "v305")
+		findsValues(c, fmt.Sprintf("events?start=time&time=%d&until=%d", at(500), at(503)), "v500", "v501", "v502")
+		findsValues(c, fmt.Sprintf("events?until=%d", at(2)), "v1", "v0")
+		findsValues(c, "events?key=K7&ignore_case=true&header=odd=1&limit=2", "v1197", "v1187")
+		last = findsValues(c, `events?value=^v1?11\.&regex=true`, "v111", "v11")
 		if last.End != view.EndDone || last.Cursor != "" || last.Progress.Offsets != 1200 || last.Progress.TotalOffsets != 1200 {
-			c.t.Errorf("the last line: %+v", last)
+			c.Errorf("the last line: %+v", last)
 		}
-		if last := c.findsValues("events?start=offset&offset=9999&partition=0"); len(last.Notes) != 1 {
-			c.t.Errorf("no word on an offset that is not there: %+v", last)
+		if last := findsValues(c, "events?start=offset&offset=9999&partition=0"); len(last.Notes) != 1 {
+			c.Errorf("no word on an offset that is not there: %+v", last)
 		}
 
-		_, body := c.get(1, view.PathMessages+"/events/1/0")
-		if one := linesOf[view.Message](c.t, body)[0]; len(one.Value.Text) != 4002 || one.Value.Cut || one.Headers[0].Value.Text != "1" {
-			c.t.Errorf("one message: %.300s", body)
+		_, body := c.Get(1, view.PathMessages+"/events/1/0")
+		if one := linesOf[view.Message](c.T, body)[0]; len(one.Value.Text) != 4002 || one.Value.Cut || one.Headers[0].Value.Text != "1" {
+			c.Errorf("one message: %.300s", body)
 		}
-		if _, body := c.get(1, view.PathMessages+"/events/2/1/key"); body != "k5" {
-			c.t.Errorf("one key: %q", body)
+		if _, body := c.Get(1, view.PathMessages+"/events/2/1/key"); body != "k5" {
+			c.Errorf("one key: %q", body)
 		}
-		if _, body := c.get(1, view.PathMessages+"/events/download?key=k3"); strings.Count(body, `"key":"k3"`) != 120 {
-			c.t.Errorf("a download of %d lines", strings.Count(body, "\n"))
+		if _, body := c.Get(1, view.PathMessages+"/events/download?key=k3"); strings.Count(body, `"key":"k3"`) != 120 {
+			c.Errorf("a download of %d lines", strings.Count(body, "\n"))
 		}
 		for path, want := range map[string]int{
 			"nothing": 404, "events/0/400": 404, "events/0/9999": 404, "events/3/0": 400, "events?cursor=x": 400, "events/download?start=live": 400,
 		} {
-			if status, body := c.get(1, view.PathMessages+"/"+path); status != want {
-				c.t.Errorf("%s: %d %s", path, status, body)
+			if status, body := c.Get(1, view.PathMessages+"/"+path); status != want {
+				c.Errorf("%s: %d %s", path, status, body)
 			}
 		}
 	})
 }
 
 func TestCN02CN04TransactionsAndInternalTopicsAreShown(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1)
-		c.createTopic("events", 1, nil)
-		client := c.client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("events"))
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateTopic("events", 1, nil)
+		client := c.Client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("events"))
 		for i, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
-			must(c.t, client.BeginTransaction())
-			must(c.t, client.ProduceSync(c.context(), kgo.StringRecord(fmt.Sprint("v", i))).FirstErr())
-			must(c.t, client.EndTransaction(c.context(), end))
+			c.Must(client.BeginTransaction())
+			c.Must(client.ProduceSync(c.Ctx(), kgo.StringRecord(fmt.Sprint("v", i))).FirstErr())
+			c.Must(client.EndTransaction(c.Ctx(), end))
 		}
-		c.sleep(time.Second)
-		c.findsValues("events?limit=3", "v2", "v1", "v0")
-		c.findsValues("events?limit=2&isolation=read_committed", "v2", "v0")
-		c.findsValues("events?start=oldest&markers=true", "v0", "commit", "v1", "abort", "v2", "commit")
-		if found, _ := c.messages("__transaction_state?key=payer"); len(found) == 0 || found[0].Key.Format != view.FormatHex || found[0].Key.Note != "" {
-			c.t.Errorf("the coordinator's records: %+v", found)
+		c.Sleep(time.Second)
+		findsValues(c, "events?limit=3", "v2", "v1", "v0")
+		findsValues(c, "events?limit=2&isolation=read_committed", "v2", "v0")
+		findsValues(c, "events?start=oldest&markers=true", "v0", "commit", "v1", "abort", "v2", "commit")
+		if found, _ := messages(c, "__transaction_state?key=payer"); len(found) == 0 || found[0].Key.Format != view.FormatHex || found[0].Key.Note != "" {
+			c.Errorf("the coordinator's records: %+v", found)
 		}
 	})
 }
 
 func TestAReplayCopiesWhatItsPreviewHasCountedAtItsRate(t *testing.T) {
-	inCluster(t, 1, 3, []string{"firn.http.write=true"}, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createTopic("events", 3, nil)
-		c.createTopic("again", 3, nil)
-		c.createTopic("narrow", 1, map[string]string{"max.message.bytes": "100"})
-		c.createTopic("shut", 1, map[string]string{"max.message.bytes": "65"}) // no record fits
-		c.writeNumbered("events", 1000, 0)
+	testbed.InCluster(t, 1, 3, []string{"firn.http.write=true"}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateTopic("events", 3, nil)
+		c.CreateTopic("again", 3, nil)
+		c.CreateTopic("narrow", 1, map[string]string{"max.message.bytes": "100"})
+		c.CreateTopic("shut", 1, map[string]string{"max.message.bytes": "65"}) // no record fits
+		writeNumbered(c, "events", 1000, 0)
 		replay := func(document string) (last view.ReplayUpdate) {
-			status, body := c.send(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3", document)
-			if lines := linesOf[view.ReplayUpdate](c.t, body); status == http.StatusOK {
+			status, body := c.HTTP(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3", document)
+			if lines := linesOf[view.ReplayUpdate](c.T, body); status == http.StatusOK {
 				return lines[len(lines)-1]
 			}
 			return view.ReplayUpdate{Error: fmt.Sprint(status, body)}
 		}
 		preview := replay(`{"to":"again","preview":true}`)
-		c.findsValues("again")
-		status, body := c.send(1, http.MethodPost, view.PathMessages+"/events", `{"key":"6b 33","key_encoding":"hex","value":null}`)
-		if found, _ := c.messages("events?limit=1"); status != http.StatusOK || found[0].Key.Text != "k3" || found[0].Value.Format != view.FormatNull {
-			c.t.Fatalf("produce: %d %s, and then %+v", status, body, found)
+		findsValues(c, "again")
+		status, body := c.HTTP(1, http.MethodPost, view.PathMessages+"/events", `{"key":"6b 33","key_encoding":"hex","value":null}`)
+		if found, _ := messages(c, "events?limit=1"); status != http.StatusOK || found[0].Key.Text != "k3" || found[0].Value.Format != view.FormatNull {
+			c.Fatalf("produce: %d %s, and then %+v", status, body, found)
 		}
 		began := time.Now()
 		done := replay(`{"to":"again","records_per_second":20,"keep_partitions":true,"keep_timestamps":true,"range":"` + preview.Range + `"}`)
 		if took := time.Since(began); preview.Records != 100 || done.Records != 100 || done.End != view.EndDone || done.Range != "" || took < 4*time.Second || took > 6*time.Second {
-			c.t.Errorf("after %s: %+v of %+v", took, done, preview)
+			c.Errorf("after %s: %+v of %+v", took, done, preview)
 		}
-		c.findsValues("again?limit=2&partition=0&header=odd", "v993", "v963")
-		c.findsValues("again?start=oldest&limit=3", "v3", "v13", "v23")
+		findsValues(c, "again?limit=2&partition=0&header=odd", "v993", "v963")
+		findsValues(c, "again?start=oldest&limit=3", "v3", "v13", "v23")
 		if split := replay(`{"to":"narrow"}`); split.Records != 101 || split.Error != "" {
-			c.t.Errorf("to a topic that takes one record at a time: %+v", split)
+			c.Errorf("to a topic that takes one record at a time: %+v", split)
 		}
 		if rejected := replay(`{"to":"shut"}`); rejected.Records > 0 || rejected.Range == "" || !strings.Contains(rejected.Error, "MESSAGE_TOO_LARGE") {
-			c.t.Errorf("to a topic that refuses: %+v", rejected)
+			c.Errorf("to a topic that refuses: %+v", rejected)
 		}
 		for document, want := range map[string]string{`{"to":"events"}`: "400", `{"to":"x"}`: "404", `{"to":"narrow","keep_partitions":true}`: "409"} {
 			if rejected := replay(document); !strings.HasPrefix(rejected.Error, want) {
-				c.t.Errorf("%s: %+v", document, rejected)
+				c.Errorf("%s: %+v", document, rejected)
 			}
 		}
 	})
 }
 
 func TestALiveSearchFollowsAllBrokersAndEndsWithItsNode(t *testing.T) {
-	inCluster(t, 1, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createTopic("events", 3, nil)
-		c.writeNumbered("events", 30, 0)
-		answer := c.browse("", view.PathMessages+"/events?start=live&key=k1&limit=5")
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateTopic("events", 3, nil)
+		writeNumbered(c, "events", 30, 0)
+		answer := browse(c, "", view.PathMessages+"/events?start=live&key=k1&limit=5")
 		defer answer.Body.Close()
-		c.writeNumbered("events", 300, 0)
-		c.sleep(2 * time.Second)
+		writeNumbered(c, "events", 300, 0)
+		c.Sleep(2 * time.Second)
 		began := time.Now()
-		c.stop(1)
-		lines := linesOf[view.MessagesUpdate](c.t, string(try(io.ReadAll(answer.Body)).orFail(c.t)))
+		c.Stop(1)
+		lines := linesOf[view.MessagesUpdate](c.T, string(testbed.Try(io.ReadAll(answer.Body)).OrFail(c.T)))
 		last, rows, newest := lines[len(lines)-1], 0, false
 		for _, line := range lines {
 			rows += len(line.Messages)
 			newest = newest || slices.ContainsFunc(line.Messages, func(m view.Message) bool { return m.Value.Text == "v291" })
 		}
 		if rows < 5 || !newest || int64(rows)+last.Progress.Skipped != 30 || len(lines) > 9 || !strings.Contains(last.Error, "node is shutting down") || time.Since(began) > 5*time.Second {
-			c.t.Errorf("%d rows in %d lines, and after %s: %+v", rows, len(lines), time.Since(began), last)
+			c.Errorf("%d rows in %d lines, and after %s: %+v", rows, len(lines), time.Since(began), last)
 		}
 	})
 }
 
 func TestASearchHasTheRightsOfItsCallerAsLongAsItRuns(t *testing.T) {
-	underACLs(t, func(c *cluster) {
-		c.member(1).settings = append(c.member(1).settings, "firn.http.security.listener=USERS")
-		c.restart(1)
-		c.createTopic("events", 3, nil)
-		c.writeNumbered("events", 30, 0)
-		c.changeACLs(apitest.CreateACLs("ALLOW alice DESCRIBE TOPIC events"))
+	testbed.UnderACLs(t, func(c *testbed.Cluster) {
+		c.Member(1).Settings = append(c.Member(1).Settings, "firn.http.security.listener=USERS")
+		c.Restart(1)
+		c.CreateTopic("events", 3, nil)
+		writeNumbered(c, "events", 30, 0)
+		c.ChangeACLs(apitest.CreateACLs("ALLOW alice DESCRIBE TOPIC events"))
 		answers := func(user, path string, want int) string {
-			c.t.Helper()
-			answer := c.browse(user, view.PathMessages+path)
+			c.Helper()
+			answer := browse(c, user, view.PathMessages+path)
 			defer answer.Body.Close()
 			if answer.StatusCode != want {
-				c.t.Errorf("%s for %q: %d", path, user, answer.StatusCode)
+				c.Errorf("%s for %q: %d", path, user, answer.StatusCode)
 			}
-			return string(try(io.ReadAll(answer.Body)).orFail(c.t))
+			return string(testbed.Try(io.ReadAll(answer.Body)).OrFail(c.T))
 		}
 		for _, path := range []string{"/events", "/events/download", "/events/0/0", "/events/0/0/value", "/nothing"} {
 			answers("", path, http.StatusUnauthorized)
 			answers("alice", path, http.StatusForbidden)
 		}
-		c.changeACLs(apitest.CreateACLs("ALLOW alice READ TOPIC events"))
+		c.ChangeACLs(apitest.CreateACLs("ALLOW alice READ TOPIC events"))
 		if body := answers("alice", "/events/download", http.StatusOK); strings.Count(body, "\n") != 30 {
-			c.t.Errorf("with the right: %s", body)
+			c.Errorf("with the right: %s", body)
 		}
-		live := c.browse("alice", view.PathMessages+"/events?start=live")
+		live := browse(c, "alice", view.PathMessages+"/events?start=live")
 		defer live.Body.Close()
-		c.changeACLs(apitest.DeleteACLs("ALLOW alice READ TOPIC events"))
-		c.writeNumbered("events", 30, 0)
-		if body := string(try(io.ReadAll(live.Body)).orFail(c.t)); strings.Contains(body, "v1") || !strings.Contains(body, "TOPIC_AUTHORIZATION_FAILED") {
-			c.t.Errorf("once it is taken away: %s", body)
+		c.ChangeACLs(apitest.DeleteACLs("ALLOW alice READ TOPIC events"))
+		writeNumbered(c, "events", 30, 0)
+		if body := string(testbed.Try(io.ReadAll(live.Body)).OrFail(c.T)); strings.Contains(body, "v1") || !strings.Contains(body, "TOPIC_AUTHORIZATION_FAILED") {
+			c.Errorf("once it is taken away: %s", body)
 		}
 	})
 }
@@ -261,18 +262,18 @@ func TestASearchHasTheRightsOfItsCallerAsLongAsItRuns(t *testing.T) {
 // An operator has opened the HTTP listener for Prometheus, on a node whose clients log in.
 func TestRecordsAreNotServedPastALogin(t *testing.T) {
 	for protocol, want := range map[string]int{"PLAINTEXT": http.StatusOK, "SASL_PLAINTEXT": http.StatusForbidden} {
-		inCluster(t, 1, 1, []string{
+		testbed.InCluster(t, 1, 1, []string{
 			"sasl.enabled.mechanisms=SCRAM-SHA-512", "firn.http.write=false",
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:" + protocol,
-		}, func(c *cluster) {
+		}, func(c *testbed.Cluster) {
 			const clients = "PLAINTEXT://n1:9092,USERS://n1:9094"
-			c.member(1).settings = []string{"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://n1:9093"}
-			c.begin(1)
-			c.createTopic("events", 3, nil)
-			c.writeNumbered("events", 1, 0)
+			c.Member(1).Settings = []string{"advertised.listeners=" + clients, "listeners=" + clients + ",CONTROLLER://n1:9093"}
+			c.Begin(1)
+			c.CreateTopic("events", 3, nil)
+			writeNumbered(c, "events", 1, 0)
 			for _, path := range []string{"", "/download", "/0/0", "/0/0/value"} {
-				if status, body := c.get(1, view.PathMessages+"/events"+path); status != want {
-					c.t.Errorf("%s beside %s: %d %s", path, protocol, status, body)
+				if status, body := c.Get(1, view.PathMessages+"/events"+path); status != want {
+					c.Errorf("%s beside %s: %d %s", path, protocol, status, body)
 				}
 			}
 		})

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // TestGroupsWhoseNamesAreNoUTF8 are kept under the bytes that their members send, and found by the names that Java
@@ -17,9 +19,9 @@ import (
 func TestGroupsWhoseNamesAreNoUTF8(t *testing.T) {
 	const name, read = "caf\xe9", "caf\uFFFD"
 	run(t, 31, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		client := s.client()
-		s.produce(client, numbered("events", 0, 0, 10, 10)...)
+		s.CreateTopic("events", 1, nil)
+		client := s.Client()
+		s.Produce(client, testbed.Numbered("events", 0, 0, 10, 10)...)
 		s.commitOffset(client, offsetCommit(name, "events", 0, 3, -1))
 		listed := s.toCoordinator(client, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse)
 		if len(listed.Groups) != 1 || listed.Groups[0].Group != read {
@@ -52,7 +54,7 @@ func TestGroupsWhoseNamesAreNoUTF8(t *testing.T) {
 		removal := kmsg.NewPtrDeleteGroupsRequest()
 		removal.Groups = []string{read}
 		removed := s.toCoordinator(client, removal).(*kmsg.DeleteGroupsResponse).Groups[0]
-		must(t, kerr.ErrorForCode(removed.ErrorCode))
+		testbed.Must(t, kerr.ErrorForCode(removed.ErrorCode))
 		listed = s.toCoordinator(client, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse)
 		if len(listed.Groups) != 0 {
 			t.Errorf("left after the deletion: %+v", listed.Groups)
@@ -63,10 +65,10 @@ func TestGroupsWhoseNamesAreNoUTF8(t *testing.T) {
 // TestTransactionalIDsThatAreNoUTF8 are found by the names that Java tools read, too.
 func TestTransactionalIDsThatAreNoUTF8(t *testing.T) {
 	run(t, 32, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		client := s.transactional("caf\xe9")
 		defer client.Close()
-		must(t, s.transact(client, kgo.TryCommit, "a"))
+		testbed.Must(t, s.transact(client, kgo.TryCommit, "a"))
 		request := kmsg.NewPtrDescribeTransactionsRequest()
 		request.TransactionalIDs = []string{"caf\uFFFD"}
 		response := s.toCoordinator(client, request).(*kmsg.DescribeTransactionsResponse)
@@ -84,15 +86,15 @@ func TestTransactionalIDsThatAreNoUTF8(t *testing.T) {
 func TestMembersAreDescribedInValidUTF8(t *testing.T) {
 	const name, read = "caf\xe9", "caf\uFFFD"
 	run(t, 33, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		client := s.client(kgo.ClientID(name))
+		s.CreateTopic("events", 1, nil)
+		client := s.Client(kgo.ClientID(name))
 		s.commitOffset(client, offsetCommit("classic", "events", 0, 0, -1)) // the coordinator is ready then
 		s.commitOffset(client, offsetCommit("new", "events", 0, 0, -1))
 		join := kmsg.NewPtrJoinGroupRequest()
 		join.Group, join.InstanceID, join.ProtocolType = "classic", new(name), name
 		join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 30_000, 30_000
 		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: name}}
-		must(t, kerr.ErrorForCode(s.toCoordinator(client, join).(*kmsg.JoinGroupResponse).ErrorCode))
+		testbed.Must(t, kerr.ErrorForCode(s.toCoordinator(client, join).(*kmsg.JoinGroupResponse).ErrorCode))
 		classic := s.toCoordinator(client, &kmsg.DescribeGroupsRequest{Groups: []string{"classic"}}).(*kmsg.DescribeGroupsResponse).Groups[0]
 		if m := classic.Members[0]; classic.ProtocolType != read || m.ClientID != read || *m.InstanceID != read || !strings.HasPrefix(m.MemberID, read) {
 			t.Errorf("described as %+v", classic)
@@ -101,7 +103,7 @@ func TestMembersAreDescribedInValidUTF8(t *testing.T) {
 		beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		beat.Group, beat.MemberID, beat.RackID, beat.RebalanceTimeoutMillis = "new", name, new(name), 30_000
 		beat.SubscribedTopicNames, beat.Topics = []string{name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		must(t, kerr.ErrorForCode(s.toCoordinator(client, beat).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode))
+		testbed.Must(t, kerr.ErrorForCode(s.toCoordinator(client, beat).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode))
 		described := s.toCoordinator(client, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"new"}}).(*kmsg.ConsumerGroupDescribeResponse)
 		if m := described.Groups[0].Members[0]; m.MemberID != read || m.ClientID != read || *m.RackID != read || m.SubscribedTopics[0] != read {
 			t.Errorf("described as %+v", m)

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -53,22 +55,22 @@ type watched struct {
 }
 
 func newNemesis(s *scenario) *nemesis {
-	s.t.Helper()
-	s.wrapBucket = asOpened // a store that hangs is given up: what is asked of it once would else never end
+	s.Helper()
+	s.wrapBucket = machine.AsOpened // a store that hangs is given up: what is asked of it once would else never end
 	s.restart()
 	n := &nemesis{s: s, countdown: s.cutAtFileOperation()}
 	n.stays = n.watch("stays", map[string]string{"internal.segment.bytes": "5000", "index.interval.bytes": "300"})
-	n.sinks = n.watch("sinks", tiered(map[string]string{"internal.segment.bytes": "8000"}))
+	n.sinks = n.watch("sinks", testbed.Tiered(map[string]string{"internal.segment.bytes": "8000"}))
 	n.partitions = []*watched{n.stays, n.sinks}
 	return n
 }
 
 func (n *nemesis) watch(topic string, settings map[string]string) *watched {
-	n.s.t.Helper()
-	n.s.createTopic(topic, 1, settings)
-	codec := codecs[[]string{"none", "gzip", "snappy", "lz4", "zstd"}[n.s.random.IntN(5)]]
+	n.s.Helper()
+	n.s.CreateTopic(topic, 1, settings)
+	codec := codecs[[]string{"none", "gzip", "snappy", "lz4", "zstd"}[n.s.Random.IntN(5)]]
 	w := &watched{topic: topic}
-	w.producer = n.s.stream(&w.ledger, kgo.ProducerBatchMaxBytes(3000), kgo.ProducerBatchCompression(codec))
+	w.producer = newStream(n.s.Clients, &w.ledger, kgo.ProducerBatchMaxBytes(3000), kgo.ProducerBatchCompression(codec))
 	return w
 }
 
@@ -79,9 +81,9 @@ func (n *nemesis) actions() []action {
 		produce, produce, produce, produce, produce, pause, pause,
 		{"clean restart", n.s.restart},
 		{"crash", func() { n.s.crash(loseAnything) }},
-		{"a crash to come", func() { n.countdown.Store(1 + n.s.random.Int64N(150)) }},
-		{"a crash to come", func() { n.countdown.Store(1 + n.s.random.Int64N(20)) }},
-		{"connections reset", func() { n.s.network.Disconnect(brokerHost, clientHost) }},
+		{"a crash to come", func() { n.countdown.Store(1 + n.s.Random.Int64N(150)) }},
+		{"a crash to come", func() { n.countdown.Store(1 + n.s.Random.Int64N(20)) }},
+		{"connections reset", func() { n.s.Network.Disconnect(brokerHost, testbed.ClientHost) }},
 		{"delete records", n.deleteRecords},
 		{"roll at other sizes", n.alterSegments},
 		{"the bucket is away", func() { n.breakBucket(objectstore.Refuse()) }},
@@ -100,20 +102,20 @@ const nemesisSteps = 50
 
 func (n *nemesis) run() {
 	s := n.s
-	s.t.Helper()
-	stopFollowing := s.follow(n.stays.topic, 0, &n.stays.ledger)
+	s.Helper()
+	stopFollowing := follow(s.Clients, n.stays.topic, 0, &n.stays.ledger)
 	actions := n.actions()
 	for range nemesisSteps {
-		next := actions[s.random.IntN(len(actions))]
-		s.t.Logf("%v %s", time.Now().Format(time.TimeOnly), next.name)
+		next := actions[s.Random.IntN(len(actions))]
+		s.Logf("%v %s", time.Now().Format(time.TimeOnly), next.name)
 		next.do()
 		if s.isOff() {
-			s.crash(loseNothing)
+			s.crash(machine.LoseNothing)
 		}
 	}
 	n.countdown.Store(0)
 	if s.isOff() {
-		s.crash(loseNothing)
+		s.crash(machine.LoseNothing)
 	}
 	s.bucket.SetRules()
 	for _, w := range n.partitions {
@@ -125,37 +127,37 @@ func (n *nemesis) run() {
 	}
 	stopFollowing()
 	n.sinks.producer.client.Close()
-	try(s.admin().DeleteTopic(s.context(), n.sinks.topic)).orFail(s.t)
-	s.eventually("the bucket is empty", func() bool { return len(s.objects()) == 0 })
+	testbed.Try(s.Admin().DeleteTopic(s.Ctx(), n.sinks.topic)).OrFail(s.T)
+	eventually(s.Clients, "the bucket is empty", func() bool { return len(s.objects()) == 0 })
 	s.stop()
 	s.verifyLogs()
 }
 
 func (n *nemesis) check(w *watched) {
 	s := n.s
-	s.t.Helper()
-	start := s.offsetAt(w.topic, earliest)
+	s.Helper()
+	start := s.offsetAt(w.topic, testbed.Earliest)
 	if start < w.deleted || start > w.maybeDeleted {
-		s.t.Errorf("%s starts at %d: [%d, %d] is what was asked for", w.topic, start, w.deleted, w.maybeDeleted)
+		s.Errorf("%s starts at %d: [%d, %d] is what was asked for", w.topic, start, w.deleted, w.maybeDeleted)
 	}
-	records := s.read(w.topic, 0, start)
-	w.ledger.check(s.t, start, records)
-	expectOnceInOrder(s.t, records, w.producer.sent[start:])
+	records := s.Read(w.topic, 0, start)
+	w.ledger.check(s.T, start, records)
+	expectOnceInOrder(s.T, records, w.producer.sent[start:])
 }
 
 func (n *nemesis) produce() {
 	for _, w := range n.partitions {
-		for range 1 + n.s.random.IntN(10) {
-			count := 1 + n.s.random.IntN(12)
-			w.producer.send(numbered(w.topic, 0, n.sent, count, n.s.random.IntN(300))...)
+		for range 1 + n.s.Random.IntN(10) {
+			count := 1 + n.s.Random.IntN(12)
+			w.producer.send(testbed.Numbered(w.topic, 0, n.sent, count, n.s.Random.IntN(300))...)
 			n.sent += count
-			time.Sleep(time.Duration(n.s.random.IntN(20)) * time.Millisecond)
+			time.Sleep(time.Duration(n.s.Random.IntN(20)) * time.Millisecond)
 		}
 	}
 }
 
 func (n *nemesis) pause() {
-	n.s.sleep(time.Duration(n.s.random.ExpFloat64() * float64(5*time.Second)))
+	n.s.Sleep(time.Duration(n.s.Random.ExpFloat64() * float64(5*time.Second)))
 }
 
 func (n *nemesis) breakBucket(fault objectstore.Fault) {
@@ -164,12 +166,12 @@ func (n *nemesis) breakBucket(fault objectstore.Fault) {
 
 // attempt does something through an admin client that may be cut off, and reports whether it was answered.
 func (n *nemesis) attempt(do func(ctx context.Context, admin *kadm.Client) error) bool {
-	n.s.t.Helper()
-	ctx, cancel := context.WithTimeout(n.s.context(), 20*time.Second)
+	n.s.Helper()
+	ctx, cancel := context.WithTimeout(n.s.Ctx(), 20*time.Second)
 	defer cancel()
-	err := do(ctx, n.s.admin())
+	err := do(ctx, n.s.Admin())
 	if err != nil && !n.s.isOff() {
-		n.s.t.Error(err)
+		n.s.Error(err)
 	}
 	return err == nil
 }
@@ -178,7 +180,7 @@ func (n *nemesis) deleteRecords() {
 	w := n.sinks
 	end, known := int64(0), w.ledger.size()
 	if known > 0 {
-		end = n.s.random.Int64N(int64(known))
+		end = n.s.Random.Int64N(int64(known))
 	}
 	if end <= w.maybeDeleted {
 		return
@@ -195,7 +197,7 @@ func (n *nemesis) deleteRecords() {
 }
 
 func (n *nemesis) alterSegments() {
-	size := strconv.Itoa(4000 + n.s.random.IntN(20_000))
+	size := strconv.Itoa(4000 + n.s.Random.IntN(20_000))
 	n.attempt(func(ctx context.Context, admin *kadm.Client) error {
 		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: "internal.segment.bytes", Value: &size}
 		_, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, n.sinks.topic, n.stays.topic)

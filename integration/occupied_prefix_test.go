@@ -12,6 +12,8 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -20,7 +22,7 @@ const refuseOccupied = "firn.tier.refuse.occupied.prefix=true"
 
 // occupyAndLoseDisks leaves a cluster with records in the bucket, and returns its id.
 func (s *scenario) occupyAndLoseDisks() kafka.UUID {
-	s.createTopic("events", 1, tiered(nil))
+	s.CreateTopic("events", 1, testbed.Tiered(nil))
 	s.produceTimed("events", 0, 300)
 	s.sink("events")
 	s.checkpointed()
@@ -30,14 +32,14 @@ func (s *scenario) occupyAndLoseDisks() kafka.UUID {
 }
 
 func (s *scenario) expectOccupied(when string, by kafka.UUID, want bool) {
-	s.t.Helper()
-	s.sleep(time.Second)
+	s.Helper()
+	s.Sleep(time.Second)
 	var health view.Health
 	_, body := s.get(view.PathHealth)
-	must(s.t, json.Unmarshal([]byte(body), &health))
+	s.Must(json.Unmarshal([]byte(body), &health))
 	found := slices.ContainsFunc(health.Findings, func(f view.HealthFinding) bool { return f.Check == "bucket_occupied" })
 	if found != want || want && !strings.Contains(body, "firn restore --cluster "+by.Hex()) {
-		s.t.Errorf("%s: health is %s", when, body)
+		s.Errorf("%s: health is %s", when, body)
 	}
 }
 
@@ -53,14 +55,14 @@ func TestANewClusterWarnsOfAnOccupiedPrefixUntilItIsAcknowledged(t *testing.T) {
 		s.start()
 		s.expectOccupied("on an empty disk", lost, true)
 		s.restart()
-		s.sleep(time.Hour)
+		s.Sleep(time.Hour)
 		s.expectOccupied("after a restart", lost, true)
-		must(t, s.alterBrokers("firn.tier.other.clusters", lost.Hex()))
+		testbed.Must(t, s.alterBrokers("firn.tier.other.clusters", lost.Hex()))
 		s.expectOccupied("after the acknowledgement", lost, false)
 		if requests.Swap(0) == 0 {
 			t.Fatal("the requests about the other cluster are not counted")
 		}
-		s.sleep(time.Hour)
+		s.Sleep(time.Hour)
 		s.restart()
 		s.expectOccupied("after another restart", lost, false)
 		if n := requests.Load(); n > 0 {
@@ -74,15 +76,15 @@ func TestTheWarningOfAnOccupiedPrefixEndsWithARestore(t *testing.T) {
 		lost := s.occupyAndLoseDisks()
 		s.start()
 		s.expectOccupied("on an empty disk", lost, true)
-		try(s.rival(1, s.disks.Bucket).tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket)).orFail(t)
-		s.sleep(6 * time.Minute)
+		testbed.Try(s.rival(1, s.disks.Bucket).tryRestore(firn.RestoreOptions{Cluster: lost}, s.disks.Bucket)).OrFail(t)
+		s.Sleep(6 * time.Minute)
 		s.expectOccupied("after the restore", lost, false)
 	})
 }
 
 func TestAnExistingClusterDoesNotWarnOfALaterOne(t *testing.T) {
 	run(t, 98, fewJournals, func(s *scenario) {
-		s.sleep(time.Second)
+		s.Sleep(time.Second)
 		s.stop()
 		first := s.disks
 		s.loseDisks()
@@ -118,38 +120,38 @@ func TestANodeRefusesToCreateAClusterInAnOccupiedPrefix(t *testing.T) {
 }
 
 func TestAQuorumRefusesAnOccupiedPrefixButANodeMayJoin(t *testing.T) {
-	inCluster(t, 1, 3, []string{refuseOccupied, "firn.tier.roll.ms=2000"}, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createOn([]int{1, 2, 3}, "t", tiered(nil))
-		c.produce(c.client(), keyed("k=1"))
-		c.sleep(3 * time.Minute)
-		c.crash(loseAllUnsynced, 1)
-		c.wipe(1)
-		c.begin(1)
+	testbed.InCluster(t, 1, 3, []string{refuseOccupied, "firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
+		c.Produce(c.Client(), testbed.Keyed("k=1"))
+		c.Sleep(3 * time.Minute)
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+		c.Begin(1)
 
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.wipe(1, 2, 3)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Wipe(1, 2, 3)
 		outage := objectstore.Refuse()
-		c.bucketFault = &outage
-		c.start(1, 2, 3)
-		c.sleep(time.Minute)
-		founder := c.members[1].run
+		c.BucketFault = &outage
+		c.Start(1, 2, 3)
+		c.Sleep(time.Minute)
+		founder := c.Members[1].Process
 		select {
-		case <-founder.started:
-			t.Fatalf("node 1 does not wait for the store: %v", founder.err)
+		case <-founder.Started:
+			t.Fatalf("node 1 does not wait for the store: %v", founder.Err)
 		default:
 		}
-		c.bucketFault = nil
-		c.members[1].bucket.SetRules()
-		<-founder.started
-		if founder.err == nil || !strings.Contains(founder.err.Error(), "`firn restore --cluster") {
-			t.Fatalf("node 1 on an empty disk: %v", founder.err)
+		c.BucketFault = nil
+		c.Members[1].Bucket.SetRules()
+		<-founder.Started
+		if founder.Err == nil || !strings.Contains(founder.Err.Error(), "`firn restore --cluster") {
+			t.Fatalf("node 1 on an empty disk: %v", founder.Err)
 		}
-		c.members[1].run = nil
-		c.waits(2, time.Minute)
-		c.waits(3, time.Second)
-		c.restore(1, firn.RestoreOptions{})
-		c.begin(1, 2, 3)
-		c.expectCommittedWords("after the restore", "k=1")
+		c.Members[1].Process = nil
+		c.ExpectWaiting(2, time.Minute)
+		c.ExpectWaiting(3, time.Second)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1, 2, 3)
+		c.ExpectCommittedWords("after the restore", "k=1")
 	})
 }

@@ -17,28 +17,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // sendPlain produces records in uncompressed batches of ten.
-func (b *bubble) sendPlain(records []*kgo.Record) []*kgo.Record {
-	b.t.Helper()
-	client := b.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+func sendPlain(b *testbed.Clients, records []*kgo.Record) []*kgo.Record {
+	b.Helper()
+	client := b.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
 	for batch := range slices.Chunk(records, 10) {
-		b.produce(client, batch...)
+		b.Produce(client, batch...)
 	}
 	return records
 }
 
 // responseOf sends a request that must succeed, and decodes the response.
 func responseOf[T any](s *scenario, method, path string) (document T) {
-	s.t.Helper()
+	s.Helper()
 	status, body := s.send(method, path, "")
 	if status != http.StatusOK {
-		s.t.Fatalf("%s %s: %d %s", method, path, status, body)
+		s.Fatalf("%s %s: %d %s", method, path, status, body)
 	}
-	must(s.t, json.Unmarshal([]byte(body), &document))
+	s.Must(json.Unmarshal([]byte(body), &document))
 	return document
 }
 
@@ -51,21 +53,21 @@ func forms(objects view.TierObjects) (letters string) {
 }
 
 func (s *scenario) formsOf(topic string) string {
-	s.t.Helper()
+	s.Helper()
 	return forms(responseOf[view.TierObjects](s, http.MethodGet, view.PathTier+"/"+topic))
 }
 
 // uploadMixed uploads four objects to topic t, of which the second and the fourth are packed.
 func (s *scenario) uploadMixed(records func(object int) []*kgo.Record) (sent []*kgo.Record) {
-	s.t.Helper()
-	s.createTopic("t", 1, tiered(map[string]string{"internal.segment.bytes": "100000000"}))
+	s.Helper()
+	s.CreateTopic("t", 1, testbed.Tiered(map[string]string{"internal.segment.bytes": "100000000"}))
 	for object := range 4 {
 		s.alterTopic("t", fmt.Sprint("firn.remote.pack=", object%2 == 1))
-		sent = append(sent, s.sendPlain(records(object))...)
+		sent = append(sent, sendPlain(s.Clients, records(object))...)
 		responseOf[view.Done](s, http.MethodPost, view.PathHistory+"/t/seal")
 		s.sink("t")
 	}
-	expectEqual(s.t, "the objects", s.formsOf("t"), "pzpz")
+	testbed.ExpectEqual(s.T, "the objects", s.formsOf("t"), "pzpz")
 	return sent
 }
 
@@ -76,22 +78,22 @@ func TestTheDiskCacheServesPlainAndPackedObjects(t *testing.T) {
 		"firn.tier.cache.bytes=104857600", "firn.tier.fetch.memory.bytes=8388608", "firn.tier.read.ahead.bytes=0", noMerges,
 	}
 	run(t, 1, settings, func(s *scenario) {
-		sent := s.uploadMixed(func(object int) []*kgo.Record { return numbered("t", 0, 100*object, 100, 50_000) })
+		sent := s.uploadMixed(func(object int) []*kgo.Record { return testbed.Numbered("t", 0, 100*object, 100, 50_000) })
 		expectCached := func() {
 			t.Helper()
 			for range 3 { // the cache keeps what is downloaded again, which takes more than the memory holds
-				expectSame(t, s.read("t", 0, 0), sent)
-				s.sleep(time.Minute)
+				testbed.ExpectSame(t, s.Read("t", 0, 0), sent)
+				s.Sleep(time.Minute)
 			}
 			s.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpGet), Then: objectstore.Refuse()})
-			expectSame(t, s.read("t", 0, 0), sent)
+			testbed.ExpectSame(t, s.Read("t", 0, 0), sent)
 			s.bucket.SetRules()
 		}
 		expectCached()
 		cached := s.cachedChunks()
 		responseOf[view.Packing](s, http.MethodPost, view.PathPack+"/t")
-		s.eventually("all objects are packed", func() bool { return s.formsOf("t") == "zzzz" })
-		if s.sleep(time.Minute); s.cachedChunks() != cached/2 {
+		eventually(s.Clients, "all objects are packed", func() bool { return s.formsOf("t") == "zzzz" })
+		if s.Sleep(time.Minute); s.cachedChunks() != cached/2 {
 			t.Errorf("two of four objects were replaced, and %d of %d chunks are left", s.cachedChunks(), cached)
 		}
 		expectCached()
@@ -102,7 +104,7 @@ func TestTheCleanerCompactsPlainAndPackedObjects(t *testing.T) {
 	for pack, form := range map[bool]string{true: "z", false: "p"} {
 		run(t, 1, []string{noMerges}, func(s *scenario) {
 			sent := s.uploadMixed(func(object int) []*kgo.Record { // each repeats half of the keys of the one before
-				records := numbered("t", 0, 100*object, 100, 15_000)
+				records := testbed.Numbered("t", 0, 100*object, 100, 15_000)
 				for i, record := range records {
 					record.Key = fmt.Appendf(nil, "key %d", 50*object+i)
 				}
@@ -110,17 +112,17 @@ func TestTheCleanerCompactsPlainAndPackedObjects(t *testing.T) {
 			})
 			s.alterTopic("t", "cleanup.policy=compact", fmt.Sprint("firn.remote.pack=", pack))
 			s.compactNow("t")
-			expectEqual(t, "the objects", s.formsOf("t"), form)
+			testbed.ExpectEqual(t, "the objects", s.formsOf("t"), form)
 			superseded := func(record *kgo.Record) bool { return record.Offset < 300 && record.Offset%100 >= 50 }
-			expectSame(t, s.everything("t", 0), slices.DeleteFunc(sent, superseded))
-			expectEqual(t, "findings", len(s.verified("depth=data").Findings), 0)
+			testbed.ExpectSame(t, s.everything("t", 0), slices.DeleteFunc(sent, superseded))
+			testbed.ExpectEqual(t, "findings", len(s.verified("depth=data").Findings), 0)
 		})
 	}
 }
 
 func TestAPinGivesHiddenRecordsOnlyToClientsThatSkipThem(t *testing.T) {
 	run(t, 1, []string{noMerges}, func(s *scenario) {
-		sent := s.uploadMixed(func(object int) []*kgo.Record { return numbered("t", 0, 100*object, 100, 100) })
+		sent := s.uploadMixed(func(object int) []*kgo.Record { return testbed.Numbered("t", 0, 100*object, 100, 100) })
 		expectPin := func(formats string, from, wantStart int64, missing string) {
 			t.Helper()
 			var pin view.Pin
@@ -135,7 +137,7 @@ func TestAPinGivesHiddenRecordsOnlyToClientsThatSkipThem(t *testing.T) {
 			if err := json.Unmarshal([]byte(body), &pin); err != nil || status != http.StatusOK {
 				t.Fatalf("%q from %d: %d %s", formats, from, status, body)
 			}
-			expectEqual(t, "the records", try(s.bulkRead(s.snapshotOf(pin), false)).orFail(t), printedRecords(sent[wantStart:]))
+			testbed.ExpectEqual(t, "the records", testbed.Try(s.bulkRead(s.snapshotOf(pin), false)).OrFail(t), printedRecords(sent[wantStart:]))
 			s.end(pin.ID)
 		}
 		const onlyPacked = "?formats=" + view.FormatPacked
@@ -149,7 +151,7 @@ func TestAPinGivesHiddenRecordsOnlyToClientsThatSkipThem(t *testing.T) {
 		expectPin(onlyPacked, 200, 200, "")
 		expectPin(view.ReadsAllFormats, 0, 150, "")
 		responseOf[view.Dropped](s, http.MethodPost, view.PathUndoDrop+"/t")
-		s.sleep(10 * time.Minute)
+		s.Sleep(10 * time.Minute)
 		expectPin(onlyPacked, 0, 150, "")
 	})
 }
@@ -193,21 +195,21 @@ func TestTheLastUploadsOfADeletedTopicArePackedAndGetTheStorageClass(t *testing.
 				bucket := &optionsBucket{}
 				s.wrapBucket = func(inner objectstore.Bucket) objectstore.Bucket { bucket.Bucket = inner; return bucket }
 				s.restart()
-				s.createTopic("t", 1, tiered(map[string]string{test.setting: test.value}))
-				sent := s.sendPlain(numbered("t", 0, 0, 50, 100))
+				s.CreateTopic("t", 1, testbed.Tiered(map[string]string{test.setting: test.value}))
+				sent := sendPlain(s.Clients, testbed.Numbered("t", 0, 0, 50, 100))
 				if test.outage > 0 {
 					s.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpPut), Then: objectstore.Refuse()})
 				}
-				try(s.admin().DeleteTopic(s.context(), "t")).orFail(t)
-				s.sleep(test.outage)
+				testbed.Try(s.Admin().DeleteTopic(s.Ctx(), "t")).OrFail(t)
+				s.Sleep(test.outage)
 				s.bucket.SetRules()
-				s.sleep(2 * time.Minute)
+				s.Sleep(2 * time.Minute)
 				responseOf[view.UndoneTopic](s, http.MethodPost, view.PathUndoTopic+"/t")
-				expectEqual(t, "the objects", s.formsOf("t"), test.form)
-				expectSame(t, s.read("t", 0, 0), sent)
+				testbed.ExpectEqual(t, "the objects", s.formsOf("t"), test.form)
+				testbed.ExpectSame(t, s.Read("t", 0, 0), sent)
 				bucket.mu.Lock()
 				defer bucket.mu.Unlock()
-				expectEqual(t, "the options", slices.Compact(bucket.seen), []classOptions{{true, test.lifetime}})
+				testbed.ExpectEqual(t, "the options", slices.Compact(bucket.seen), []classOptions{{true, test.lifetime}})
 			})
 		})
 	}
@@ -220,64 +222,64 @@ func TestAVerificationAvoidsReadsOnlyInAStorageClass(t *testing.T) {
 			settings = append(settings, "firn.object.store=s3://history?storage_class="+class)
 		}
 		run(t, 1, settings, func(s *scenario) {
-			s.createTopic("other", 1, tiered(nil))
-			s.sendPlain(numbered("other", 0, 0, 300, 100))
-			s.uploadMixed(func(object int) []*kgo.Record { return numbered("t", 0, 10*object, 10, 100) })
+			s.CreateTopic("other", 1, testbed.Tiered(nil))
+			sendPlain(s.Clients, testbed.Numbered("other", 0, 0, 300, 100))
+			s.uploadMixed(func(object int) []*kgo.Record { return testbed.Numbered("t", 0, 10*object, 10, 100) })
 			want := view.Verification{Depth: "tails"}
 			if class != "" {
 				bytes := responseOf[view.TopicHistory](s, http.MethodGet, view.PathHistory+"/t").Summary.Use.RemoteBytes
 				want = view.Verification{Depth: "listing", Avoided: &view.AvoidedReads{StorageClass: class, Objects: 4, Bytes: bytes}}
 			}
 			got := responseOf[view.Verification](s, http.MethodPost, view.PathVerify+"?topic=t&depth=tails&avoid_reads=true")
-			expectEqual(t, "the verification", view.Verification{Depth: got.Depth, Avoided: got.Avoided}, want)
-			s.sleep(time.Minute)
-			expectEqual(t, "the requested depth", s.verified("depth=tails").Depth, "tails")
+			testbed.ExpectEqual(t, "the verification", view.Verification{Depth: got.Depth, Avoided: got.Avoided}, want)
+			s.Sleep(time.Minute)
+			testbed.ExpectEqual(t, "the requested depth", s.verified("depth=tails").Depth, "tails")
 		})
 	}
 }
 
 func TestEachLeaderPacksItsPartitionsAndASecondRunFinishesThoseOfAFailedOne(t *testing.T) {
-	inCluster(t, 1, 3, []string{noMerges}, func(c *cluster) {
-		c.beginAt(2, 1, 2, 3)
-		c.createReplicated("t", 3, "remote.storage.enable=true", "internal.segment.bytes=20000", "local.retention.ms=1")
+	testbed.InCluster(t, 1, 3, []string{noMerges}, func(c *testbed.Cluster) {
+		c.BeginAt(2, 1, 2, 3)
+		createReplicated(c, "t", 3, "remote.storage.enable=true", "internal.segment.bytes=20000", "local.retention.ms=1")
 		var sent [3][]*kgo.Record
 		for partition := range int32(3) {
-			sent[partition] = c.sendPlain(numbered("t", partition, 0, 1000, 100))
+			sent[partition] = sendPlain(c.Clients, testbed.Numbered("t", partition, 0, 1000, 100))
 		}
-		c.sleep(5 * time.Minute)
+		c.Sleep(5 * time.Minute)
 		const path = view.PathPack + "/t"
-		before := forms(shown[view.TierObjects](c, 1, view.PathTier+"/t"))
+		before := forms(testbed.GetJSON[view.TierObjects](c, 1, view.PathTier+"/t"))
 		start := func(query string, want int) {
 			t.Helper()
-			if status, body := c.send(1, http.MethodPost, path+query, ""); status != want {
+			if status, body := c.HTTP(1, http.MethodPost, path+query, ""); status != want {
 				t.Fatalf("%d %s", status, body)
 			}
 		}
 		finish := func() (run view.Packing) {
 			t.Helper()
-			c.within(10*time.Minute, "the run ends", func() bool { run = shown[view.Packing](c, 2, path); return !run.Running })
+			c.Within(10*time.Minute, "the run ends", func() bool { run = testbed.GetJSON[view.Packing](c, 2, path); return !run.Running })
 			return run
 		}
 		start("", http.StatusConflict)
-		c.raiseLevel(3)
+		c.RaiseLevel(3)
 		start("?rate=2000", http.StatusOK) // ten seconds for an object
-		c.sleep(25 * time.Second)
-		c.crash(loseAllUnsynced, 3)
-		c.sleep(10 * time.Minute)
+		c.Sleep(25 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 3)
+		c.Sleep(10 * time.Minute)
 		if run := finish(); !slices.Equal(run.Silent, []int32{3}) || run.Done < 2 || run.Partitions != 3 || run.Error != "" {
 			t.Fatalf("with a failed leader: %+v", run)
 		}
-		c.begin(3)
+		c.Begin(3)
 		start("", http.StatusOK)
 		if run := finish(); run.Done != 3 || run.Error != "" || len(run.Silent) > 0 {
 			t.Fatalf("the second run: %+v", run)
 		}
-		after := forms(shown[view.TierObjects](c, 3, view.PathTier+"/t"))
+		after := forms(testbed.GetJSON[view.TierObjects](c, 3, view.PathTier+"/t"))
 		if len(before) < 15 || strings.Contains(before, "z") || after != strings.Repeat("z", len(before)) {
 			t.Errorf("the objects were %s, and are %s", before, after)
 		}
 		for partition := range int32(3) {
-			expectSame(t, c.read("t", partition, 0), sent[partition])
+			testbed.ExpectSame(t, c.Read("t", partition, 0), sent[partition])
 		}
 	})
 }

@@ -9,12 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestListTransactionsBoundsItsPattern(t *testing.T) {
 	run(t, 6, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		must(t, s.transact(s.transactional("a"), kgo.TryCommit, "x"))
+		s.CreateTopic("events", 1, nil)
+		testbed.Must(t, s.transact(s.transactional("a"), kgo.TryCommit, "x"))
 		list := func(pattern string) *kmsg.ListTransactionsResponse {
 			request := kmsg.NewPtrListTransactionsRequest()
 			request.TransactionalIDPattern = &pattern

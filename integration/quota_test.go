@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -28,18 +29,18 @@ func quotaChange(kind, name, key string, value float64) []kadm.AlterClientQuotaE
 	}}
 }
 
-func (b *bubble) setQuota(kind, name, key string, value float64) {
-	b.t.Helper()
-	must(b.t, try(b.admin().AlterClientQuotas(b.context(), quotaChange(kind, name, key, value))).orFail(b.t)[0].Err)
+func setQuota(b *testbed.Clients, kind, name, key string, value float64) {
+	b.Helper()
+	b.Must(testbed.Try(b.Admin().AlterClientQuotas(b.Ctx(), quotaChange(kind, name, key, value))).OrFail(b.T)[0].Err)
 }
 
 // takesSeconds checks how much of the bubble's time something takes.
-func (b *bubble) takesSeconds(least, most float64, do func()) {
-	b.t.Helper()
+func takesSeconds(b *testbed.Clients, least, most float64, do func()) {
+	b.Helper()
 	began := time.Now()
 	do()
 	if took := time.Since(began).Seconds(); took < least || took > most {
-		b.t.Errorf("it takes %.2f s, want %v to %v", took, least, most)
+		b.Errorf("it takes %.2f s, want %v to %v", took, least, most)
 	}
 }
 
@@ -59,23 +60,23 @@ func roundTrip(conn net.Conn, req kmsg.Request) error {
 // Each client sends 40 s of its quota in requests of one. Ten are free, and the last is not waited for.
 func TestQU01AProducerWaitsOnceWhetherItObeysOrNot(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
-		s.setQuota("client-id", "app", "producer_byte_rate", 20_000)
+		s.CreateTopic("events", 1, nil)
+		setQuota(s.Clients, "client-id", "app", "producer_byte_rate", 20_000)
 		for i, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.NoAck()} {
-			client := s.client(kgo.ClientID("app"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-			s.takesSeconds(28, 32, func() {
-				for _, record := range numbered("events", 0, 0, 40, 20_000) {
-					s.produce(client, record)
+			client := s.Client(kgo.ClientID("app"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
+			takesSeconds(s.Clients, 28, 32, func() {
+				for _, record := range testbed.Numbered("events", 0, 0, 40, 20_000) {
+					s.Produce(client, record)
 				}
-				s.readTo("events", 0, 0, int64(40*(i+1)))
+				s.ReadTo("events", 0, 0, int64(40*(i+1)))
 			})
-			s.sleep(time.Minute)
+			s.Sleep(time.Minute)
 		}
-		conn := try(s.network.Host(clientHost).Dial(s.context(), brokerAddress)).orFail(t)
+		conn := testbed.Try(s.Network.Host(testbed.ClientHost).Dial(s.Ctx(), brokerAddress)).OrFail(t)
 		defer conn.Close()
-		s.takesSeconds(28, 32, func() {
+		takesSeconds(s.Clients, 28, 32, func() {
 			for range 40 { // what is refused counts, too
-				must(t, roundTrip(conn, &kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{
+				testbed.Must(t, roundTrip(conn, &kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{
 					Topic: "events", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: make([]byte, 20_000)}},
 				}}}))
 			}
@@ -89,7 +90,7 @@ func TestQU01AProducerWaitsOnceWhetherItObeysOrNot(t *testing.T) {
 
 func TestQU02ConnectionsShareTheRateOfTheirEntity(t *testing.T) {
 	run(t, 2, []string{"quota.window.num=2"}, func(s *scenario) {
-		s.createTopic("events", 4, nil)
+		s.CreateTopic("events", 4, nil)
 		together := func(do func(partition int32)) {
 			var clients sync.WaitGroup
 			for partition := range int32(4) {
@@ -97,44 +98,44 @@ func TestQU02ConnectionsShareTheRateOfTheirEntity(t *testing.T) {
 			}
 			clients.Wait()
 		}
-		s.setQuota("client-id", "app", "producer_byte_rate", 20_000)
-		s.setQuota("client-id", "app", "consumer_byte_rate", 20_000)
-		s.takesSeconds(92, 105, func() {
+		setQuota(s.Clients, "client-id", "app", "producer_byte_rate", 20_000)
+		setQuota(s.Clients, "client-id", "app", "consumer_byte_rate", 20_000)
+		takesSeconds(s.Clients, 92, 105, func() {
 			together(func(partition int32) {
-				client := s.client(kgo.ClientID("app"), kgo.ProducerBatchMaxBytes(6000))
-				s.produce(client, numbered("events", partition, 0, 100, 5000)...)
+				client := s.Client(kgo.ClientID("app"), kgo.ProducerBatchMaxBytes(6000))
+				s.Produce(client, testbed.Numbered("events", partition, 0, 100, 5000)...)
 			})
 		})
-		read := func() { together(func(partition int32) { s.readTo("events", partition, 0, 100, kgo.ClientID("app")) }) }
-		s.takesSeconds(92, 105, read)
-		s.setQuota("client-id", "app", "consumer_byte_rate", 0)
-		s.takesSeconds(0, 1, read)
+		read := func() { together(func(partition int32) { s.ReadTo("events", partition, 0, 100, kgo.ClientID("app")) }) }
+		takesSeconds(s.Clients, 92, 105, read)
+		setQuota(s.Clients, "client-id", "app", "consumer_byte_rate", 0)
+		takesSeconds(s.Clients, 0, 1, read)
 	})
 }
 
 func TestQU08AnAddressOverItsRateHoldsUpNobodyElse(t *testing.T) {
 	run(t, 3, nil, func(s *scenario) {
-		s.setQuota("ip", "192.0.2.1", "connection_creation_rate", 10)
+		setQuota(s.Clients, "ip", "192.0.2.1", "connection_creation_rate", 10)
 		served := func(host string, connections int) int32 {
 			var count atomic.Int32
 			var clients sync.WaitGroup
 			for range connections {
-				conn := try(s.network.Host(host).Dial(t.Context(), brokerAddress)).orFail(t)
+				conn := testbed.Try(s.Network.Host(host).Dial(t.Context(), brokerAddress)).OrFail(t)
 				clients.Go(func() {
 					defer conn.Close()
 					if roundTrip(conn, &kmsg.ApiVersionsRequest{}) == nil {
 						count.Add(1)
 					}
 				})
-				s.sleep(0)
+				s.Sleep(0)
 			}
 			clients.Wait()
 			return count.Load()
 		}
 		var first, second int32
-		s.takesSeconds(0.1, 0.1, func() { first = served("192.0.2.1", 500) }) // all wait side by side
-		s.takesSeconds(0, 0, func() { second = served("192.0.2.2", 150) })
-		s.sleep(900 * time.Millisecond)
+		takesSeconds(s.Clients, 0.1, 0.1, func() { first = served("192.0.2.1", 500) }) // all wait side by side
+		takesSeconds(s.Clients, 0, 0, func() { second = served("192.0.2.2", 150) })
+		s.Sleep(900 * time.Millisecond)
 		if later := served("192.0.2.1", 20); first != 100 || second != 150 || later != 10 {
 			t.Errorf("served are %d of the first address, %d of the second, and %d a second later", first, second, later)
 		}
@@ -144,8 +145,8 @@ func TestQU08AnAddressOverItsRateHoldsUpNobodyElse(t *testing.T) {
 // sunkMegabytes makes a topic of batches of 1 MB, of which all but the last are in the bucket only.
 // pack is its firn.remote.pack.
 func (s *scenario) sunkMegabytes(topic string, count int, pack string) {
-	s.createTopic(topic, 1, tiered(map[string]string{"internal.segment.bytes": "1100000", "firn.remote.pack": pack}))
-	s.produce(s.client(), numbered(topic, 0, 0, count, 990_000)...)
+	s.CreateTopic(topic, 1, testbed.Tiered(map[string]string{"internal.segment.bytes": "1100000", "firn.remote.pack": pack}))
+	s.Produce(s.Client(), testbed.Numbered(topic, 0, 0, count, 990_000)...)
 	s.sink(topic)
 }
 
@@ -159,67 +160,67 @@ func TestS29AThrottledConsumerOfHistoryAdvancesAndReadsNothingTwice(t *testing.T
 				read.Add(call.Bytes)
 			}
 		}
-		s.setQuota("client-id", "app", "consumer_byte_rate", 100_000)
+		setQuota(s.Clients, "client-id", "app", "consumer_byte_rate", 100_000)
 		s.restart()
-		s.takesSeconds(58, 62, func() { s.readTo("events", 0, 0, 8, kgo.ClientID("app")) })
+		takesSeconds(s.Clients, 58, 62, func() { s.ReadTo("events", 0, 0, 8, kgo.ClientID("app")) })
 		if bytes := read.Swap(0); bytes < 7*990_000 || bytes >= 8*990_000 {
 			t.Errorf("%d bytes of seven objects are read", bytes)
 		}
-		cold := s.client(kgo.ClientID("app"), kgo.ConsumeTopics("other"))
-		if s.sleep(8 * time.Second); read.Load() > 0 {
+		cold := s.Client(kgo.ClientID("app"), kgo.ConsumeTopics("other"))
+		if s.Sleep(8 * time.Second); read.Load() > 0 {
 			t.Errorf("%d bytes are read for a client that is over its quota", read.Load())
 		}
-		s.takesSeconds(0.5, 3, func() { must(t, cold.PollFetches(s.context()).Err()) })
+		takesSeconds(s.Clients, 0.5, 3, func() { testbed.Must(t, cold.PollFetches(s.Ctx()).Err()) })
 	})
 }
 
 func TestReadsOfHistoryKeepToTheLimitOfTheBroker(t *testing.T) {
 	run(t, 5, nil, func(s *scenario) {
 		s.sunkMegabytes("events", 6, "true")
-		must(t, s.alterBrokers("remote.log.manager.fetch.max.bytes.per.second", "100000"))
-		s.takesSeconds(29, 32, func() { s.readTo("events", 0, 0, 5) })
-		s.takesSeconds(0, 1, func() { s.readTo("events", 0, 5, 6) }) // from the disk
+		testbed.Must(t, s.alterBrokers("remote.log.manager.fetch.max.bytes.per.second", "100000"))
+		takesSeconds(s.Clients, 29, 32, func() { s.ReadTo("events", 0, 0, 5) })
+		takesSeconds(s.Clients, 0, 1, func() { s.ReadTo("events", 0, 5, 6) }) // from the disk
 	})
 }
 
 func TestOnlyThrottledReplicasThatCatchUpKeepToTheirRate(t *testing.T) {
 	for role, replicas := range map[string]string{"leader": "*", "follower": "0:2,0:3"} {
 		t.Run(role, func(t *testing.T) {
-			inCluster(t, 1, 3, []string{role + ".replication.throttled.rate=20000", "replica.fetch.max.bytes=20000"}, func(c *cluster) {
-				c.begin(1, 2, 3)
+			testbed.InCluster(t, 1, 3, []string{role + ".replication.throttled.rate=20000", "replica.fetch.max.bytes=20000"}, func(c *testbed.Cluster) {
+				c.Begin(1, 2, 3)
 				setting := role + ".replication.throttled.replicas"
-				c.createOn([]int{1, 2, 3}, "slow", map[string]string{setting: replicas})
-				c.createOn([]int{1, 2, 3}, "quick", map[string]string{setting: "1:1,1:3,0:13"})
-				c.stop(3)
-				client := c.clientOf(1, kgo.ProducerBatchMaxBytes(10_000))
-				must(t, identify(client))
+				c.CreateOn([]int{1, 2, 3}, "slow", map[string]string{setting: replicas})
+				c.CreateOn([]int{1, 2, 3}, "quick", map[string]string{setting: "1:1,1:3,0:13"})
+				c.Stop(3)
+				client := c.ClientOf(1, kgo.ProducerBatchMaxBytes(10_000))
+				testbed.Must(t, identify(client))
 				for _, topic := range []string{"slow", "quick"} {
-					c.takesSeconds(0, 5, func() { c.produce(client, numbered(topic, 0, 0, 70, 9000)...) }) // with node 2
+					takesSeconds(c.Clients, 0, 5, func() { c.Produce(client, testbed.Numbered(topic, 0, 0, 70, 9000)...) }) // with node 2
 				}
-				c.sleep(20 * time.Second)
-				c.begin(3)
+				c.Sleep(20 * time.Second)
+				c.Begin(3)
 				copied := func(topic string) {
-					size := len(c.logOf(1, topic, 0))
-					c.within(time.Minute, fmt.Sprint("node 3 has ", topic), func() bool { return len(c.logOf(3, topic, 0)) == size })
+					size := len(c.LogOf(1, topic, 0))
+					c.Within(time.Minute, fmt.Sprint("node 3 has ", topic), func() bool { return len(c.LogOf(3, topic, 0)) == size })
 				}
-				c.takesSeconds(18, 25, func() {
-					c.takesSeconds(0, 3, func() { copied("quick") })
+				takesSeconds(c.Clients, 18, 25, func() {
+					takesSeconds(c.Clients, 0, 3, func() { copied("quick") })
 					copied("slow")
 				})
-				c.inSync("slow")
+				c.AwaitInSync("slow")
 			})
 		})
 	}
 }
 
 func TestTheControllerCountsTheChangesThatAnyBrokerIsAskedFor(t *testing.T) {
-	inReplicated(t, 1, func(c *cluster) {
-		c.setQuota("client-id", "app", "controller_mutation_rate", 0.1)
-		client := c.client(kgo.ClientID("app"))
+	inReplicated(t, 1, func(c *testbed.Cluster) {
+		setQuota(c.Clients, "client-id", "app", "controller_mutation_rate", 0.1)
+		client := c.Client(kgo.ClientID("app"))
 		for id, want := range []int16{0, 89, 89} {
 			req := kmsg.NewPtrCreateTopicsRequest()
 			req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: fmt.Sprint("t", id), NumPartitions: 3, ReplicationFactor: 1}}
-			got := try(req.RequestWith(c.context(), client.Broker(id+1))).orFail(t)
+			got := testbed.Try(req.RequestWith(c.Ctx(), client.Broker(id+1))).OrFail(t)
 			if got.Topics[0].ErrorCode != want || (got.ThrottleMillis > 0) != (want != 0) {
 				t.Errorf("broker %d answers %d and %d ms", id+1, got.Topics[0].ErrorCode, got.ThrottleMillis)
 			}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // committedReader fetches committed records for ever, with long polls of its own kind.
@@ -97,26 +99,26 @@ func (r *committedReader) state() (next int64, values []string) {
 func TestReadersOfCommittedRecordsAreWokenWhateverHappens(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			run(t, seed, nil, func(s *scenario) { s.readWhileTransactionsInterleave(s.random) })
+			run(t, seed, nil, func(s *scenario) { s.readWhileTransactionsInterleave(s.Random) })
 		})
 	}
 }
 
 func (s *scenario) readWhileTransactionsInterleave(random *rand.Rand) {
-	s.createTopic("events", 1, map[string]string{"segment.bytes": "1048576"})
+	s.CreateTopic("events", 1, map[string]string{"segment.bytes": "1048576"})
 	ctx, cancel := context.WithCancel(context.Background())
-	id := try(s.admin().ListTopics(s.context(), "events")).orFail(s.t)["events"].ID
+	id := testbed.Try(s.Admin().ListTopics(s.Ctx(), "events")).OrFail(s.T)["events"].ID
 	var readers []*committedReader
 	var done sync.WaitGroup
 	for i := range 8 {
 		reader := &committedReader{
-			s: s, client: s.client(kgo.RequestRetries(0)), topic: "events", id: id, session: i%2 == 0,
+			s: s, client: s.Client(kgo.RequestRetries(0)), topic: "events", id: id, session: i%2 == 0,
 			maxWait: 10 * time.Minute, minBytes: 1, maxBytes: int32(100 + random.IntN(2000)),
 		}
 		readers = append(readers, reader)
 		done.Go(func() {
 			if err := reader.run(ctx); err != nil && !errors.Is(err, context.Canceled) {
-				s.t.Error(err)
+				s.Error(err)
 			}
 		})
 	}
@@ -126,7 +128,7 @@ func (s *scenario) readWhileTransactionsInterleave(random *rand.Rand) {
 	for i := range 3 {
 		writers = append(writers, &transactionWriter{s: s, client: s.transactional(fmt.Sprintf("t%d", i))})
 	}
-	writers[0].client = s.client(kgo.DefaultProduceTopic("events"))
+	writers[0].client = s.Client(kgo.DefaultProduceTopic("events"))
 	for round := range 40 {
 		var busy sync.WaitGroup
 		for i, writer := range writers { // each does a few things at the same time as the others
@@ -135,7 +137,7 @@ func (s *scenario) readWhileTransactionsInterleave(random *rand.Rand) {
 				own := rand.New(rand.NewPCG(seed, 1))
 				for step := range steps {
 					if err := writer.step(own, i == 0, fmt.Sprintf("%d.%d.%d", round, i, step)); err != nil {
-						s.t.Error(err)
+						s.Error(err)
 					}
 				}
 			})
@@ -160,7 +162,7 @@ func (w *transactionWriter) step(random *rand.Rand, plain bool, value string) er
 			how = kgo.TryAbort
 		}
 		w.open = false
-		return w.client.EndTransaction(w.s.context(), how)
+		return w.client.EndTransaction(w.s.Ctx(), how)
 	}
 	if !plain && !w.open {
 		if err := w.client.BeginTransaction(); err != nil {
@@ -168,24 +170,24 @@ func (w *transactionWriter) step(random *rand.Rand, plain bool, value string) er
 		}
 		w.open = true
 	}
-	return w.client.ProduceSync(w.s.context(), kgo.StringRecord(value)).FirstErr()
+	return w.client.ProduceSync(w.s.Ctx(), kgo.StringRecord(value)).FirstErr()
 }
 
 // readersStandAtTheEnd waits for a moment in which a delivery takes place, and no longer.
 func (s *scenario) readersStandAtTheEnd(readers []*committedReader) {
-	s.t.Helper()
-	stable := try(s.admin().ListCommittedOffsets(s.context(), "events")).orFail(s.t)
+	s.Helper()
+	stable := testbed.Try(s.Admin().ListCommittedOffsets(s.Ctx(), "events")).OrFail(s.T)
 	end, _ := stable.Lookup("events", 0)
-	s.sleep(50 * time.Millisecond)
+	s.Sleep(50 * time.Millisecond)
 	synctest.Wait()
 	_, first := readers[0].state()
 	for i, reader := range readers {
 		next, values := reader.state()
 		if next < end.Offset {
-			s.t.Fatalf("reader %d (session %v) waits at %d, below the last stable offset %d", i, reader.session, next, end.Offset)
+			s.Fatalf("reader %d (session %v) waits at %d, below the last stable offset %d", i, reader.session, next, end.Offset)
 		}
 		if !slices.Equal(values, first) {
-			s.t.Fatalf("reader %d has read %v, reader 0 %v", i, values, first)
+			s.Fatalf("reader %d has read %v, reader 0 %v", i, values, first)
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -27,42 +29,42 @@ func (c *fetchCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, 
 func TestAWideTopicIsReplayedAtTheSpeedOfTheStore(t *testing.T) {
 	const partitions, objects = 200, 5
 	run(t, 65, []string{"firn.tier.merge.bytes=0"}, func(s *scenario) {
-		s.createTopic("events", partitions, tiered(map[string]string{"internal.segment.bytes": "2000"}))
-		producer := s.client()
+		s.CreateTopic("events", partitions, testbed.Tiered(map[string]string{"internal.segment.bytes": "2000"}))
+		producer := s.Client()
 		for offset := range objects + 1 { // the last record stays local
 			var records []*kgo.Record
 			for partition := range int32(partitions) {
-				records = append(records, numbered("events", partition, offset, 1, 1500)...)
+				records = append(records, testbed.Numbered("events", partition, offset, 1, 1500)...)
 			}
-			s.produce(producer, records...)
+			s.Produce(producer, records...)
 		}
 		producer.Close()
 		for partition := range int32(partitions) {
-			s.eventually("only the active segment is local", func() bool {
+			eventually(s.Clients, "only the active segment is local", func() bool {
 				return len(s.localSegments("events", partition)) == 1
 			})
 		}
 		var requests atomic.Int64
-		s.wrapBucket, s.onBucket = asOpened, func(call objectstore.Call) {
+		s.wrapBucket, s.onBucket = machine.AsOpened, func(call objectstore.Call) {
 			if call.Operation == objectstore.OpGet && strings.HasSuffix(call.Key, ".seg") {
 				requests.Add(1)
 			}
 		}
 		for name, options := range map[string][]kgo.Opt{"with": nil, "without": {kgo.DisableFetchSessions()}} {
 			s.restart()
-			s.sleep(5 * time.Second)
+			s.Sleep(5 * time.Second)
 			s.bucket.SetRules(objectstore.Rule{
 				When: objectstore.On(objectstore.OpGet), Then: objectstore.Delay(objectstore.DistantRoundTrip),
 			})
 			requests.Store(0)
 			var fetches fetchCounter
 			began := time.Now()
-			consumer := s.client(append(options, kgo.ConsumeTopics("events"), kgo.WithHooks(&fetches),
+			consumer := s.Client(append(options, kgo.ConsumeTopics("events"), kgo.WithHooks(&fetches),
 				kgo.FetchMaxWait(500*time.Millisecond))...)
 			var next [partitions]int64
 			for left := partitions * (objects + 1); left > 0; {
-				polled := consumer.PollFetches(s.context())
-				must(t, polled.Err())
+				polled := consumer.PollFetches(s.Ctx())
+				testbed.Must(t, polled.Err())
 				for _, record := range polled.Records() {
 					want := fmt.Sprintf("events-%d record %d", record.Partition, next[record.Partition])
 					if !strings.HasSuffix(string(record.Value), want) {

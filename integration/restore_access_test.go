@@ -12,40 +12,42 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 func TestS18ARestoreLetsTheSamePeopleInAndKeepsTheSameOut(t *testing.T) {
 	const outside = brokerHost + ":9094"
-	settings := storingACLs("listeners=PLAINTEXT://"+brokerAddress+",SASL_PLAINTEXT://"+outside,
+	settings := testbed.StoringACLs("listeners=PLAINTEXT://"+brokerAddress+",SASL_PLAINTEXT://"+outside,
 		"sasl.enabled.mechanisms=SCRAM-SHA-256", "allow.everyone.if.no.acl.found=true")
 	run(t, 18, append(settings, fewJournals...), func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 500)
 		s.sink("events")
 		s.commitAt("readers", "events", 7)
-		admin := s.admin()
+		admin := s.Admin()
 		for _, user := range []string{"alice", "denied", "deleted"} {
-			must(t, try(admin.AlterUserSCRAMs(s.context(), nil, []kadm.UpsertSCRAM{
+			testbed.Must(t, testbed.Try(admin.AlterUserSCRAMs(s.Ctx(), nil, []kadm.UpsertSCRAM{
 				{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "of " + user},
-			})).orFail(t).Error())
+			})).OrFail(t).Error())
 		}
 		writing := func() *kadm.ACLBuilder {
 			return kadm.NewACLs().Topics("events").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite)
 		}
-		try(admin.CreateACLs(s.context(), writing().Allow("User:*", "User:deleted").Deny("User:denied"))).orFail(t)
-		s.setQuota("user", "alice", "producer_byte_rate", 1000)
+		testbed.Try(admin.CreateACLs(s.Ctx(), writing().Allow("User:*", "User:deleted").Deny("User:denied"))).OrFail(t)
+		setQuota(s.Clients, "user", "alice", "producer_byte_rate", 1000)
 		s.checkpointed()
-		try(admin.DeleteACLs(s.context(), writing().Allow("User:deleted").AllowHosts())).orFail(t)
-		try(admin.AlterUserSCRAMs(s.context(), []kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, nil)).orFail(t)
+		testbed.Try(admin.DeleteACLs(s.Ctx(), writing().Allow("User:deleted").AllowHosts())).OrFail(t)
+		testbed.Try(admin.AlterUserSCRAMs(s.Ctx(), []kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, nil)).OrFail(t)
 
 		expectWrite := func(user, password string, want error) {
 			t.Helper()
-			client := s.client(kgo.SeedBrokers(outside), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()),
+			client := s.Client(kgo.SeedBrokers(outside), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()),
 				kgo.DisableIdempotentWrite())
 			defer client.Close()
-			err := client.Ping(s.context())
+			err := client.Ping(s.Ctx())
 			for n := 0; n < 2 && err == nil; n++ {
-				err = client.ProduceSync(s.context(), numbered("events", 0, n, 1, 15_000)...).FirstErr()
+				err = client.ProduceSync(s.Ctx(), testbed.Numbered("events", 0, n, 1, 15_000)...).FirstErr()
 			}
 			if !errors.Is(err, want) {
 				t.Errorf("%s: %v, want %v", user, err, want)
@@ -53,13 +55,13 @@ func TestS18ARestoreLetsTheSamePeopleInAndKeepsTheSameOut(t *testing.T) {
 		}
 		expectRights := func() {
 			t.Helper()
-			s.takesSeconds(5, 6, func() { expectWrite("alice", "of alice", nil) })
+			takesSeconds(s.Clients, 5, 6, func() { expectWrite("alice", "of alice", nil) })
 			expectWrite("alice", "of denied", kerr.SaslAuthenticationFailed)
 			expectWrite("denied", "of denied", kerr.TopicAuthorizationFailed)
 			expectWrite("deleted", "of deleted", kerr.SaslAuthenticationFailed)
 		}
 		expectRights()
-		s.crash(loseAllUnsynced)
+		s.crash(machine.LoseAllUnsynced)
 		expectRights()
 		s.checkpointed()
 		for range 2 { // the second time from the checkpoint that the restore has written

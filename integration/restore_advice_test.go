@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -32,17 +34,17 @@ func TestARestoreOfASecondTopicSaysWhereItBelongs(t *testing.T) {
 }
 
 func TestARestoreOnASecondNodeSaysThatItReplacesTheFirst(t *testing.T) {
-	inCluster(t, 3, 3, nil, func(c *cluster) {
-		c.begin(1, 2, 3)
-		c.createTopic("events", 1, tiered(nil))
-		c.batches("events", 0, 0, 300)
-		c.sleep(3 * time.Minute)
-		lost := c.clusterID()
-		c.crash(loseAllUnsynced, 1, 2, 3)
-		c.wipe(1, 2, 3)
-		first := c.restore(1, firn.RestoreOptions{})
-		c.rejectsRestore(2, firn.RestoreOptions{Cluster: lost}, "start this node with empty directories")
-		if second := c.restore(2, firn.RestoreOptions{}); !first.OtherNodes || first.RestoredBefore || !second.RestoredBefore {
+	testbed.InCluster(t, 3, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateTopic("events", 1, testbed.Tiered(nil))
+		c.ProduceBatches("events", 0, 0, 300)
+		c.Sleep(3 * time.Minute)
+		lost := c.ClusterID()
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Wipe(1, 2, 3)
+		first := c.Restore(1, firn.RestoreOptions{})
+		c.RejectsRestore(2, firn.RestoreOptions{Cluster: lost}, "start this node with empty directories")
+		if second := c.Restore(2, firn.RestoreOptions{}); !first.OtherNodes || first.RestoredBefore || !second.RestoredBefore {
 			t.Errorf("%+v, and then %+v", first, second)
 		}
 	})
@@ -50,12 +52,12 @@ func TestARestoreOnASecondNodeSaysThatItReplacesTheFirst(t *testing.T) {
 
 func TestANodeThatHasLostOnlyItsMetadataIsToldToKeepItsLogsAndRestore(t *testing.T) {
 	run(t, 101, fewJournals, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.checkpointed()
 		lost := s.clusterID()
 		s.stop()
-		must(t, s.disks.Files.RemoveAll(path.Join(dataDir, "metadata")))
-		must(t, s.disks.Pebble.RemoveAll(path.Join(dataDir, "metadata")))
+		testbed.Must(t, s.disks.Files.RemoveAll(path.Join(machine.DataDir, "metadata")))
+		testbed.Must(t, s.disks.Pebble.RemoveAll(path.Join(machine.DataDir, "metadata")))
 		advice := "`firn restore --cluster " + lost.Hex() + "`; keep those logs"
 		s.rejectsRestore(firn.RestoreOptions{}, advice)
 		if _, err := s.tryStart(); err == nil || !strings.Contains(err.Error(), advice) {
@@ -69,14 +71,14 @@ func TestANodeThatHasLostOnlyItsMetadataIsToldToKeepItsLogsAndRestore(t *testing
 // Its settings keep them, and those of the next node do not.
 func oldRecords(t *testing.T, settings []string, body func(s *scenario, lost kafka.UUID, end int64)) {
 	run(t, 102, slices.Concat(fewJournals, settings, []string{"log.retention.ms=-1"}), func(s *scenario) {
-		configs := tiered(nil)
+		configs := testbed.Tiered(nil)
 		delete(configs, "retention.ms")
-		s.createTopic("events", 1, configs)
+		s.CreateTopic("events", 1, configs)
 		s.produceTimed("events", 0, 500)
 		s.sink("events")
 		s.commitAt("g", "events", 1)
 		s.checkpointed()
-		lost, end := s.clusterID(), s.offsetAt("events", latestTiered)+1
+		lost, end := s.clusterID(), s.offsetAt("events", testbed.LatestTiered)+1
 		s.loseDisks()
 		s.settings = slices.Concat(fewJournals, []string{"log.retention.check.interval.ms=50"})
 		body(s, lost, end)
@@ -88,7 +90,7 @@ func TestARestoreFromAnOlderCheckpointNamesWhatRetentionWouldRemoveAndRemovesNot
 		slow := objectstore.NewFaulty(s.disks.Bucket, nil, objectstore.Rule{ // so that there is time for retention
 			When: objectstore.On(objectstore.OpPut), Then: objectstore.Delay(50 * time.Millisecond),
 		})
-		report := try(s.tryRestore(firn.RestoreOptions{}, slow)).orFail(t)
+		report := testbed.Try(s.tryRestore(firn.RestoreOptions{}, slow)).OrFail(t)
 		if len(report.Limits) != 1 || !slices.Equal(report.Limits[0].Expiring, []string{"events"}) {
 			t.Fatalf("%+v", report.Limits)
 		}
@@ -97,8 +99,8 @@ func TestARestoreFromAnOlderCheckpointNamesWhatRetentionWouldRemoveAndRemovesNot
 		}
 		s.settings = append(slices.Clone(fewJournals), report.Limits[0].Name+"="+report.Limits[0].Safe)
 		s.start()
-		s.sleep(time.Minute)
-		expectEqual(t, "records", int64(len(s.read("events", 0, 0))), end)
+		s.Sleep(time.Minute)
+		testbed.ExpectEqual(t, "records", int64(len(s.Read("events", 0, 0))), end)
 	})
 }
 
@@ -106,24 +108,24 @@ func TestARestoreFromAnOlderCheckpointNamesWhatRetentionWouldRemoveAndRemovesNot
 func TestALogThatIsLostAfterARestoreOfItsTopicTakesNoProducerOfTheNodeForAnOldOne(t *testing.T) {
 	run(t, 103, fewJournals, func(s *scenario) {
 		send := func() int64 {
-			client := s.client()
+			client := s.Client()
 			defer client.Close()
 			offset, code := s.sendBatch(client, &kmsg.InitProducerIDResponse{}, 0)
-			expectEqual(t, "the error", code, kafka.None)
+			testbed.ExpectEqual(t, "the error", code, kafka.None)
 			return offset
 		}
-		s.createTopic("events", 1, tiered(map[string]string{"segment.ms": "60000"}))
+		s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"segment.ms": "60000"}))
 		send()
-		s.eventually("it is in the bucket", func() bool { return s.offsetAt("events", latestTiered) == 0 })
+		eventually(s.Clients, "it is in the bucket", func() bool { return s.offsetAt("events", testbed.LatestTiered) == 0 })
 		lost := s.clusterID()
 		s.loseDisks()
 		s.start()
 		s.stop()
 		s.restore(firn.RestoreOptions{Cluster: lost, Topics: []string{"events"}})
 		s.stop()
-		must(t, s.disks.Files.RemoveAll(path.Join(dataDir, "log", "events-0")))
+		testbed.Must(t, s.disks.Files.RemoveAll(path.Join(machine.DataDir, "log", "events-0")))
 		s.start()
-		s.sleep(time.Second)
+		s.Sleep(time.Second)
 		if send() == 0 {
 			t.Error("the batch is acknowledged as a retry of the old cluster's")
 		}

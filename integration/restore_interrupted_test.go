@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -26,23 +28,23 @@ import (
 // interruption is what a restore leaves if it is killed, or the power fails, before one of its operations.
 type interruption struct {
 	before string
-	left   *disks
+	left   *machine.Disks
 }
 
 // interruptions runs a restore, and returns what it would have left before each operation that is wanted.
 func (s *scenario) interruptions(options firn.RestoreOptions, wanted func(operation string) bool) (all []interruption) {
-	s.t.Helper()
+	s.Helper()
 	var mu sync.Mutex
 	before := func(operation string) {
 		mu.Lock()
 		defer mu.Unlock()
 		if wanted(operation) {
-			what := loss(len(all) % numberOfLossKinds)
+			what := machine.Loss(len(all) % numberOfLossKinds)
 			all = append(all, interruption{fmt.Sprintf("%s (%v)", operation, what), s.disks.Clone(what, s.fate)})
 		}
 	}
-	_, err := firn.Restore(s.context(), s.config(), firn.Dependencies{
-		Logger: slog.New(slog.DiscardHandler), Network: s.network.Host(s.host),
+	_, err := firn.Restore(s.Ctx(), s.config(), firn.Dependencies{
+		Logger: slog.New(slog.DiscardHandler), Network: s.Network.Host(s.host),
 		FS: vfs.NewFaulty(vfs.NewGated(s.disks.Files, &s.disks.Gate), func(op vfs.Op) error {
 			if !slices.Contains([]vfs.Kind{vfs.OpOpen, vfs.OpList, vfs.OpStat, vfs.OpSpace, vfs.OpRead, vfs.OpSize, vfs.OpClose}, op.Kind) {
 				before("file " + op.String())
@@ -61,7 +63,7 @@ func (s *scenario) interruptions(options firn.RestoreOptions, wanted func(operat
 			}
 		}),
 	}, options)
-	must(s.t, err)
+	s.Must(err)
 	return all
 }
 
@@ -87,29 +89,29 @@ type lostCluster struct {
 var lostGroups = []string{"a", "b", "c"}
 
 func loseCluster(s *scenario) *lostCluster {
-	s.createTopic("events", 2, tiered(nil))
-	s.createTopic("local", 1, nil)
+	s.CreateTopic("events", 2, testbed.Tiered(nil))
+	s.CreateTopic("local", 1, nil)
 	sent := s.produceTimed("events", 0, 200)
 	s.sink("events")
 	for _, group := range lostGroups {
 		s.commitAt(group, "events", 50)
 	}
 	s.checkpointed()
-	lost := &lostCluster{s, s.clusterID(), sent[:s.offsetAt("events", latestTiered)+1]}
+	lost := &lostCluster{s, s.clusterID(), sent[:s.offsetAt("events", testbed.LatestTiered)+1]}
 	s.loseDisks()
 	return lost
 }
 
 // expectNoPartialCheckpoint checks that no successor could be restored with less than the lost cluster had.
 func (l *lostCluster) expectNoPartialCheckpoint(at interruption) {
-	for _, cluster := range try(checkpoint.Clusters(l.context(), at.left.Bucket)).orFail(l.t) {
-		read, err := checkpoint.Read(l.context(), at.left.Bucket, cluster)
+	for _, cluster := range testbed.Try(checkpoint.Clusters(l.Ctx(), at.left.Bucket)).OrFail(l.T) {
+		read, err := checkpoint.Read(l.Ctx(), at.left.Bucket, cluster)
 		if errors.Is(err, checkpoint.ErrNone) {
 			continue
 		}
-		must(l.t, err)
+		l.Must(err)
 		if _, found := read.Image().Topic("events"); found && len(read.Groups) < len(lostGroups) {
-			l.t.Fatalf("before %s, a checkpoint has the topic and %d groups", at.before, len(read.Groups))
+			l.Fatalf("before %s, a checkpoint has the topic and %d groups", at.before, len(read.Groups))
 		}
 	}
 }
@@ -117,18 +119,18 @@ func (l *lostCluster) expectNoPartialCheckpoint(at interruption) {
 // expectRestored starts the node, and stops it again.
 func (l *lostCluster) expectRestored(at interruption) {
 	l.start()
-	admin := l.admin()
+	admin := l.Admin()
 	defer admin.Close()
-	topics := try(admin.ListTopics(l.context())).orFail(l.t)
+	topics := testbed.Try(admin.ListTopics(l.Ctx())).OrFail(l.T)
 	if len(topics["events"].Partitions) != 2 || !topics.Has("local") {
-		l.t.Fatalf("interrupted before %s: the node has %v", at.before, topics.Names())
+		l.Fatalf("interrupted before %s: the node has %v", at.before, topics.Names())
 	}
 	for _, group := range lostGroups {
-		if offset, _ := try(admin.FetchOffsets(l.context(), group)).orFail(l.t).Lookup("events", 0); offset.At != 50 {
-			l.t.Fatalf("interrupted before %s: group %s has %+v", at.before, group, offset)
+		if offset, _ := testbed.Try(admin.FetchOffsets(l.Ctx(), group)).OrFail(l.T).Lookup("events", 0); offset.At != 50 {
+			l.Fatalf("interrupted before %s: group %s has %+v", at.before, group, offset)
 		}
 	}
-	expectSame(l.t, l.read("events", 0, 0), l.sent)
+	testbed.ExpectSame(l.T, l.Read("events", 0, 0), l.sent)
 	l.stop()
 }
 
@@ -136,7 +138,7 @@ func (l *lostCluster) expectRestored(at interruption) {
 func (l *lostCluster) finish(at interruption, options firn.RestoreOptions) {
 	report, err := l.tryRestore(options, l.disks.Bucket)
 	if err != nil && !strings.Contains(err.Error(), "earlier restore has") || err == nil && len(report.NotCommitted) > 0 {
-		l.t.Fatalf("interrupted before %s: %+v, %v", at.before, report, err)
+		l.Fatalf("interrupted before %s: %+v, %v", at.before, report, err)
 	}
 	l.expectRestored(at)
 }
@@ -150,8 +152,8 @@ func TestTheSameCommandFinishesARestoreThatWasKilledAtAnyStep(t *testing.T) {
 		}
 		for _, at := range all {
 			lost.expectNoPartialCheckpoint(at)
-			if strings.HasPrefix(at.before, "bucket ") || strings.Contains(at.before, "remove "+dataDir+"/metadata/restore") {
-				s.disks = newDisks() // its directories are lost too
+			if strings.HasPrefix(at.before, "bucket ") || strings.Contains(at.before, "remove "+machine.DataDir+"/metadata/restore") {
+				s.disks = machine.NewDisks() // its directories are lost too
 				s.disks.Bucket = at.left.Bucket.Clone()
 				lost.finish(at, firn.RestoreOptions{})
 			}
@@ -165,7 +167,7 @@ func TestTheSameCommandFinishesARestoreOfTopicsThatWasKilledAtAnyStep(t *testing
 	run(t, 97, fewJournals, func(s *scenario) {
 		lost := loseCluster(s)
 		s.start()
-		s.createTopic("mine", 1, nil)
+		s.CreateTopic("mine", 1, nil)
 		mine := s.produceTimed("mine", 0, 10)
 		s.stop()
 		options := firn.RestoreOptions{Cluster: lost.id, Topics: []string{"events", "local"}}
@@ -178,8 +180,8 @@ func TestTheSameCommandFinishesARestoreOfTopicsThatWasKilledAtAnyStep(t *testing
 			s.disks = at.left
 			var err error
 			if s.node, err = s.tryStart(); err == nil {
-				_, served := try(s.admin().ListTopics(s.context())).orFail(t)["events"]
-				expectSame(t, s.read("mine", 0, 0), mine)
+				_, served := testbed.Try(s.Admin().ListTopics(s.Ctx())).OrFail(t)["events"]
+				testbed.ExpectSame(t, s.Read("mine", 0, 0), mine)
 				if s.stop(); served {
 					lost.expectRestored(at)
 				}
@@ -189,15 +191,15 @@ func TestTheSameCommandFinishesARestoreOfTopicsThatWasKilledAtAnyStep(t *testing
 			lost.finish(at, options)
 		}
 		s.start()
-		expectSame(t, s.read("mine", 0, 0), mine)
+		testbed.ExpectSame(t, s.Read("mine", 0, 0), mine)
 	})
 }
 
 func TestAnInterruptedRestoreOfAWideTopicAddsItsRemainingPartitions(t *testing.T) {
 	run(t, 98, fewJournals, func(s *scenario) {
 		const partitions = 260
-		s.createTopic("wide", partitions, tiered(nil))
-		s.createTopic("other", 1, tiered(nil))
+		s.CreateTopic("wide", partitions, testbed.Tiered(nil))
+		s.CreateTopic("other", 1, testbed.Tiered(nil))
 		s.checkpointed()
 		options := firn.RestoreOptions{Cluster: s.clusterID(), Topics: []string{"wide"}}
 		s.loseDisks()
@@ -213,7 +215,7 @@ func TestAnInterruptedRestoreOfAWideTopicAddsItsRemainingPartitions(t *testing.T
 		s.rejectsRestore(firn.RestoreOptions{Cluster: options.Cluster, Topics: []string{"other"}}, "--topic wide")
 		s.rejectsRestore(firn.RestoreOptions{Cluster: options.Cluster}, "--topic wide")
 		s.restore(options)
-		expectEqual(t, "partitions", len(s.endOffsets("wide")["wide"]), partitions)
+		testbed.ExpectEqual(t, "partitions", len(s.EndOffsets("wide")["wide"]), partitions)
 	})
 }
 
@@ -233,7 +235,7 @@ func TestOfTwoOverlappingRestoresOnlyOneSucceeds(t *testing.T) {
 			running.Go(func() {
 				first, _ = s.rival(1, s.disks.Bucket).tryRestore(firn.RestoreOptions{}, delayed("/meta/ckpt/", 40*time.Second))
 			})
-			s.sleep(5 * time.Second)
+			s.Sleep(5 * time.Second)
 			second, _ := s.tryRestore(firn.RestoreOptions{}, delayed("/claim", claimTakes))
 			running.Wait()
 			if (first == nil) == (second == nil) {
@@ -242,7 +244,7 @@ func TestOfTwoOverlappingRestoresOnlyOneSucceeds(t *testing.T) {
 			if second == nil {
 				second = first
 			}
-			expectEqual(t, "the owner", try(checkpoint.Owner(s.context(), s.disks.Bucket, lost.id)).orFail(t).Hex(), second.Cluster)
+			testbed.ExpectEqual(t, "the owner", testbed.Try(checkpoint.Owner(s.Ctx(), s.disks.Bucket, lost.id)).OrFail(t).Hex(), second.Cluster)
 		})
 	}
 }
@@ -250,7 +252,7 @@ func TestOfTwoOverlappingRestoresOnlyOneSucceeds(t *testing.T) {
 func TestARestoreThatCannotStoreCommittedOffsetsIsNotFinished(t *testing.T) {
 	run(t, 107, fewJournals, func(s *scenario) {
 		lost := loseCluster(s)
-		_, err := firn.Restore(s.context(), s.config(), firn.Dependencies{
+		_, err := firn.Restore(s.Ctx(), s.config(), firn.Dependencies{
 			Logger: slog.New(slog.DiscardHandler), PebbleFS: s.disks.Metadata(), Bucket: s.disks.Bucket,
 			FS: vfs.NewFaulty(s.disks.Files, func(op vfs.Op) error {
 				if op.Kind == vfs.OpWrite && strings.Contains(op.Name, kafka.GroupMetadataTopic) && strings.HasSuffix(op.Name, ".log") {

@@ -10,35 +10,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
 // expectFrom reads as a program that stores its offset without a leader epoch, and returns the next one to store.
 func (s *scenario) expectFrom(stored int64, want []*kgo.Record) int64 {
-	s.t.Helper()
-	client := s.client(kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+	s.Helper()
+	client := s.Client(kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"events": {0: kgo.NewOffset().At(stored)}}))
 	defer client.Close()
 	var got []*kgo.Record
-	for ctx := s.context(); len(got) < len(want); {
+	for ctx := s.Ctx(); len(got) < len(want); {
 		fetches := client.PollFetches(ctx)
-		must(s.t, fetches.Err())
+		s.Must(fetches.Err())
 		got = append(got, fetches.Records()...)
 	}
-	expectSame(s.t, got, want)
+	testbed.ExpectSame(s.T, got, want)
 	return got[len(got)-1].Offset + 1
 }
 
 // withUnuploadedRecords creates the topic events with 500 records, of which the bucket has those below end.
 func (s *scenario) withUnuploadedRecords() (end int64) {
-	s.t.Helper()
-	s.createTopic("events", 1, tiered(nil))
+	s.Helper()
+	s.CreateTopic("events", 1, testbed.Tiered(nil))
 	s.produceTimed("events", 0, 500)
 	s.sink("events")
 	s.checkpointed()
-	if end = s.offsetAt("events", latestTiered) + 1; end == 0 || end == 500 {
-		s.t.Fatalf("the bucket has %d records", end)
+	if end = s.offsetAt("events", testbed.LatestTiered) + 1; end == 0 || end == 500 {
+		s.Fatalf("the bucket has %d records", end)
 	}
 	return end
 }
@@ -51,17 +52,17 @@ func TestAReaderWithAStoredOffsetGetsAllNewRecordsAfterEachRestore(t *testing.T)
 				options, stored, want := firn.RestoreOptions{}, int64(500), []firn.RestoreRange{{Start: end, End: 500}}
 				for range 2 {
 					s.loseDisks()
-					report := try(s.tryRestore(options, s.disks.Bucket)).orFail(t)
+					report := testbed.Try(s.tryRestore(options, s.disks.Bucket)).OrFail(t)
 					p := endOf(t, report, "events")
 					if !slices.Equal(p.Lost, want) || p.End != end || p.ReportedAt == "" || report.OffsetsReused != "" {
 						t.Fatalf("restored is %+v, want the loss %v", p, want)
 					}
-					successor := try(firn.ParseClusterID(report.Cluster)).orFail(t)
-					saved := try(checkpoint.Read(s.context(), s.disks.Bucket, successor)).orFail(t)
-					expectEqual(t, "the ceiling in the first checkpoint", saved.Topics[0].Partitions[0].Ceiling, p.NextOffset)
+					successor := testbed.Try(firn.ParseClusterID(report.Cluster)).OrFail(t)
+					saved := testbed.Try(checkpoint.Read(s.Ctx(), s.disks.Bucket, successor)).OrFail(t)
+					testbed.ExpectEqual(t, "the ceiling in the first checkpoint", saved.Topics[0].Partitions[0].Ceiling, p.NextOffset)
 					s.start()
 					sent := s.produceTimed("events", 500, 20) // too few for an upload
-					expectEqual(t, "the first new offset", sent[0].Offset, p.NextOffset)
+					testbed.ExpectEqual(t, "the first new offset", sent[0].Offset, p.NextOffset)
 					stored = s.expectFrom(stored, sent)
 					s.checkpointed()
 					if lost := (firn.RestoreRange{Start: p.NextOffset, End: stored}); takeOver {
@@ -82,16 +83,16 @@ func TestARestoreThatIsRepeatedOnNewDisksListsTheSameLoss(t *testing.T) {
 		var first firn.RestoredPartition
 		for round := range 3 {
 			s.loseDisks()
-			s.sleep(time.Minute)
-			p := endOf(t, try(s.tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).orFail(t), "events")
+			s.Sleep(time.Minute)
+			p := endOf(t, testbed.Try(s.tryRestore(firn.RestoreOptions{}, s.disks.Bucket)).OrFail(t), "events")
 			if !slices.Equal(p.Lost, want) {
 				t.Errorf("restore %d lists %v as lost, want %v", round+1, p.Lost, want)
 			}
 			if round == 0 {
 				first = p
 			}
-			expectEqual(t, "the last report", p.ReportedAt, first.ReportedAt)
-			expectEqual(t, "complete until", p.CompleteUntil, first.CompleteUntil)
+			testbed.ExpectEqual(t, "the last report", p.ReportedAt, first.ReportedAt)
+			testbed.ExpectEqual(t, "complete until", p.CompleteUntil, first.CompleteUntil)
 			s.start()
 		}
 	})
@@ -102,9 +103,9 @@ func TestARestoreReusesOffsetsOnRequest(t *testing.T) {
 		end := s.withUnuploadedRecords()
 		s.loseDisks()
 		report := s.restore(firn.RestoreOptions{ReuseOffsets: true})
-		expectEqual(t, "the reason", report.OffsetsReused, "requested")
-		expectEqual(t, "the reported offset", endOf(t, report, "events").NextOffset, end)
-		expectEqual(t, "the first new offset", s.produceTimed("events", 500, 1)[0].Offset, end)
+		testbed.ExpectEqual(t, "the reason", report.OffsetsReused, "requested")
+		testbed.ExpectEqual(t, "the reported offset", endOf(t, report, "events").NextOffset, end)
+		testbed.ExpectEqual(t, "the first new offset", s.produceTimed("events", 500, 1)[0].Offset, end)
 	})
 }
 
@@ -112,12 +113,12 @@ func TestARestoreReusesOffsetsOnRequest(t *testing.T) {
 func TestARewindIgnoresTheTimeInWhichPartitionsWereIdle(t *testing.T) {
 	run(t, 106, fewJournals, func(s *scenario) {
 		for _, topic := range []string{"input", "output", "unused"} {
-			s.createTopic(topic, 1, tiered(nil))
+			s.CreateTopic(topic, 1, testbed.Tiered(nil))
 		}
 		s.produceTimed("input", 0, 20)
 		s.produceTimed("output", 0, 10)
 		s.commitAt("job", "input", 10)
-		s.sleep(2 * time.Hour)
+		s.Sleep(2 * time.Hour)
 		for offset := range int64(3) { // these cause checkpoints
 			s.commitAt("other", "input", offset)
 			s.checkpointed()
@@ -127,7 +128,7 @@ func TestARewindIgnoresTheTimeInWhichPartitionsWereIdle(t *testing.T) {
 		s.checkpointed()
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{RewindGroups: true})
-		expectEqual(t, "the job's offset", s.committedAt("job", "input"), 10)
+		testbed.ExpectEqual(t, "the job's offset", s.committedAt("job", "input"), 10)
 	})
 }
 
@@ -145,8 +146,8 @@ func TestARestoreKeepsTheRetentionOfTheLostClustersConfiguration(t *testing.T) {
 				if len(limits) != 1 || !limits[0].Kept || limits[0].Safe != "-1" || existing != (len(limits[0].KeptOn) == 1) {
 					t.Errorf("%+v", limits)
 				}
-				s.sleep(time.Minute)
-				expectEqual(t, "records", int64(len(s.read("events", 0, 0))), end)
+				s.Sleep(time.Minute)
+				testbed.ExpectEqual(t, "records", int64(len(s.Read("events", 0, 0))), end)
 			})
 		})
 	}

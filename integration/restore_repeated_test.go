@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -17,12 +19,12 @@ import (
 // withJob has a job that has copied ten old records, which are uploaded, from input to output.
 func (s *scenario) withJob() {
 	for _, topic := range []string{"input", "output"} {
-		s.createTopic(topic, 1, tiered(nil))
+		s.CreateTopic(topic, 1, testbed.Tiered(nil))
 	}
 	s.produceTimed("input", 0, 100)
 	s.produceTimed("output", 0, 10)
 	s.commitAt("job", "input", 10)
-	s.sleep(2 * time.Hour)
+	s.Sleep(2 * time.Hour)
 	for offset := range int64(3) { // these cause checkpoints
 		s.commitAt("other", "input", offset)
 		s.checkpointed()
@@ -37,19 +39,19 @@ func TestLaterRestoresRewindGroupsNoFurtherThanTheFirst(t *testing.T) {
 				s.withJob()
 				s.loseDisks()
 				s.restore(firn.RestoreOptions{RewindGroups: true})
-				expectEqual(t, "the offset after the first restore", s.committedAt("job", "input"), 10)
+				testbed.ExpectEqual(t, "the offset after the first restore", s.committedAt("job", "input"), 10)
 				for range 2 {
 					if uploads {
 						s.produceTimed("input", 100, 500)
 					}
 					for i := 10; i < 20; i++ {
-						s.produce(s.client(), numbered("output", 0, i, 1, 100)...)
+						s.Produce(s.Client(), testbed.Numbered("output", 0, i, 1, 100)...)
 						s.commitAt("job", "input", int64(i+1))
-						s.sleep(time.Minute + time.Second)
+						s.Sleep(time.Minute + time.Second)
 					}
 					s.loseDisks()
 					s.restore(firn.RestoreOptions{RewindGroups: true})
-					expectEqual(t, "the offset after a later restore", s.committedAt("job", "input"), 10)
+					testbed.ExpectEqual(t, "the offset after a later restore", s.committedAt("job", "input"), 10)
 				}
 			})
 		})
@@ -83,7 +85,7 @@ func TestACeilingOutlastsTheDisablingOfTieredStorage(t *testing.T) {
 				disable := func() {
 					s.alterTopic("events", "remote.storage.enable=false", "remote.log.delete.on.disable=true",
 						"firn.undo.ms=0")
-					s.sleep(10 * time.Minute)
+					s.Sleep(10 * time.Minute)
 				}
 				if s.withUnuploadedRecords(); before {
 					disable()
@@ -94,7 +96,7 @@ func TestACeilingOutlastsTheDisablingOfTieredStorage(t *testing.T) {
 					disable()
 				}
 				sent := s.produceTimed("events", 500, 1)
-				expectEqual(t, "the first new offset", sent[0].Offset, endOf(t, report, "events").NextOffset)
+				testbed.ExpectEqual(t, "the first new offset", sent[0].Offset, endOf(t, report, "events").NextOffset)
 				s.expectFrom(500, sent)
 			})
 		})
@@ -107,7 +109,7 @@ func TestEveryStaticSettingThatProtectsHistorySurvivesTwoRestores(t *testing.T) 
 		"log.cleaner.delete.retention.ms=999999999",
 	}
 	run(t, 112, slices.Concat(fewJournals, static), func(s *scenario) {
-		s.createTopic("events", 1, oneSegment())
+		s.CreateTopic("events", 1, oneSegment())
 		s.checkpointed()
 		s.settings = fewJournals
 		for range 2 {
@@ -124,23 +126,23 @@ func TestEveryStaticSettingThatProtectsHistorySurvivesTwoRestores(t *testing.T) 
 
 // Kafka Streams deletes the records of a repartition topic as soon as it has processed them.
 func TestHealthReportsAnOutrunMarginAlthoughTheRecordsAreDeleted(t *testing.T) {
-	inCluster(t, 1, 1, nil, func(c *cluster) {
-		c.begin(1)
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
 		configs := oneSegment()
 		configs["firn.undo.ms"] = "0"
-		c.createOn([]int{1}, "t", configs)
-		c.sleep(2 * time.Minute)
-		c.breakBucket(new(objectstore.Refuse()))
+		c.CreateOn([]int{1}, "t", configs)
+		c.Sleep(2 * time.Minute)
+		c.BreakBucket(new(objectstore.Refuse()))
 		const end = checkpoint.MinMargin + 7
-		c.produceEmpty("t", end)
-		must(t, c.deleteBelow(end))
-		c.sleep(2 * time.Minute)
-		found := c.findings(1)
-		c.crash(loseAllUnsynced, 1)
-		c.wipe(1)
-		c.breakBucket(nil)
-		next := endOf(t, c.restore(1, firn.RestoreOptions{}), "t").NextOffset
-		c.start(1)
+		produceEmpty(c, "t", end)
+		testbed.Must(t, c.DeleteBelow(end))
+		c.Sleep(2 * time.Minute)
+		found := c.Findings(1)
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+		c.BreakBucket(nil)
+		next := endOf(t, c.Restore(1, firn.RestoreOptions{}), "t").NextOffset
+		c.Start(1)
 		if next < end && !strings.Contains(found, "offsets_unprotected") {
 			t.Errorf("offsets from %d to %d are reused, and health had reported only: %s", next, end, found)
 		}

@@ -9,22 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // A job copies a backlog of old records, ten a minute. Its input is in the bucket, and the end of its output is not.
 func TestARestoreRewindsGroupsToWhereEveryPartitionIsComplete(t *testing.T) {
 	run(t, 113, fewJournals, func(s *scenario) {
-		s.createTopic("input", 1, tiered(nil))
-		s.createTopic("output", 1, tiered(map[string]string{"internal.segment.bytes": "10000000"}))
-		client := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-		for some := range chunks(numbered("input", 0, 0, 1000, 10), 100) {
-			s.produce(client, some...)
+		s.CreateTopic("input", 1, testbed.Tiered(nil))
+		s.CreateTopic("output", 1, testbed.Tiered(map[string]string{"internal.segment.bytes": "10000000"}))
+		client := s.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for some := range chunks(testbed.Numbered("input", 0, 0, 1000, 10), 100) {
+			s.Produce(client, some...)
 		}
 		for minute := range 100 {
-			s.produce(client, numbered("output", 0, 10*minute, 10, 10)...)
+			s.Produce(client, testbed.Numbered("output", 0, 10*minute, 10, 10)...)
 			s.commitAt("job", "input", int64(10*minute+10))
-			s.produce(client, numbered("input", 0, 1000+minute, 1, 15_000)...) // fills a segment
-			s.sleep(time.Minute)
+			s.Produce(client, testbed.Numbered("input", 0, 1000+minute, 1, 15_000)...) // fills a segment
+			s.Sleep(time.Minute)
 		}
 		client.Close()
 		s.commitAt("late", "input", 900)
@@ -33,7 +34,7 @@ func TestARestoreRewindsGroupsToWhereEveryPartitionIsComplete(t *testing.T) {
 
 		plan := func(options firn.RestoreOptions) *firn.RestoreReport {
 			options.DryRun = true
-			return try(s.tryRestore(options, s.disks.Bucket)).orFail(t)
+			return testbed.Try(s.tryRestore(options, s.disks.Bucket)).OrFail(t)
 		}
 		plain := plan(firn.RestoreOptions{})
 		output := endOf(t, plain, "output")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
@@ -19,11 +20,11 @@ import (
 // one whose time is over does not come back.
 func TestOffsetsExpireAfterARestoreAsBefore(t *testing.T) {
 	run(t, 88, fewJournals, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
-		s.createTopic("other", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
+		s.CreateTopic("other", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 1000)
 		s.sink("events")
-		old := s.client(kgo.MaxVersions(pinned(kmsg.OffsetCommit.Int16(), 3)))
+		old := s.Client(kgo.MaxVersions(pinned(kmsg.OffsetCommit.Int16(), 3)))
 		for group, kept := range map[string]time.Duration{"minutes": 20 * time.Minute, "hours": 5 * time.Hour} {
 			request := offsetCommit(group, "events", 0, 100, -1)
 			request.RetentionTimeMillis = kept.Milliseconds()
@@ -34,7 +35,7 @@ func TestOffsetsExpireAfterARestoreAsBefore(t *testing.T) {
 		s.commitAt("hours", "other", 0)
 		s.checkpointed()
 		s.loseDisks()
-		s.sleep(30 * time.Minute)
+		s.Sleep(30 * time.Minute)
 		report := s.restore(firn.RestoreOptions{})
 		if len(report.NotCommitted) > 0 || report.Offsets != 3 {
 			t.Errorf("%d offsets come back, not committed are %v", report.Offsets, report.NotCommitted)
@@ -48,13 +49,13 @@ func TestOffsetsExpireAfterARestoreAsBefore(t *testing.T) {
 			}
 		}
 		expect(-1, 100, 200)
-		s.sleep(4 * time.Hour)
+		s.Sleep(4 * time.Hour)
 		expect(-1, 100, 200)
 		s.checkpointed() // the time goes through another restore
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{})
 		expect(-1, 100, 200)
-		s.sleep(45 * time.Minute)
+		s.Sleep(45 * time.Minute)
 		expect(-1, -1, 200)
 	})
 }
@@ -63,19 +64,19 @@ func TestOffsetsExpireAfterARestoreAsBefore(t *testing.T) {
 // first release reads, before and after.
 func TestSettingsOfSingleBrokersComeBack(t *testing.T) {
 	run(t, 89, append([]string{"firn.initial.version=0"}, fewJournals...), func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		value := "4444444"
-		metadata := try(s.admin().BrokerMetadata(s.context())).orFail(t)
-		responses := try(s.admin().AlterBrokerConfigs(s.context(),
+		metadata := testbed.Try(s.Admin().BrokerMetadata(s.Ctx())).OrFail(t)
+		responses := testbed.Try(s.Admin().AlterBrokerConfigs(s.Ctx(),
 			[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.retention.bytes", Value: &value}},
-			metadata.Controller)).orFail(t)
-		must(t, responses[0].Err)
+			metadata.Controller)).OrFail(t)
+		testbed.Must(t, responses[0].Err)
 		s.expectSetting("events", "retention.bytes", value)
 		s.checkpointed()
 		s.loseDisks()
 		s.restore(firn.RestoreOptions{})
 		s.expectSetting("events", "retention.bytes", value)
-		if written := try(checkpoint.Read(s.context(), s.bucket, s.clusterID())).orFail(t); written.Root.FeatureLevel != 0 {
+		if written := testbed.Try(checkpoint.Read(s.Ctx(), s.bucket, s.clusterID())).OrFail(t); written.Root.FeatureLevel != 0 {
 			t.Errorf("the restored node is at feature level %d", written.Root.FeatureLevel)
 		}
 	})

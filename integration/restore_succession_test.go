@@ -7,26 +7,27 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// rejectsRestore checks that a restore fails with these words, and does not change the owner of its cluster.
+// RejectsRestore checks that a restore fails with these words, and does not change the owner of its cluster.
 func (s *scenario) rejectsRestore(options firn.RestoreOptions, words string) {
-	s.t.Helper()
-	before := try(checkpoint.Owner(s.context(), s.disks.Bucket, options.Cluster)).orFail(s.t)
+	s.Helper()
+	before := testbed.Try(checkpoint.Owner(s.Ctx(), s.disks.Bucket, options.Cluster)).OrFail(s.T)
 	if _, err := s.tryRestore(options, s.disks.Bucket); err == nil || !strings.Contains(err.Error(), words) {
-		s.t.Fatalf("the restore should fail with %q: %v", words, err)
+		s.Fatalf("the restore should fail with %q: %v", words, err)
 	}
-	if after := try(checkpoint.Owner(s.context(), s.disks.Bucket, options.Cluster)).orFail(s.t); after != before {
-		s.t.Fatalf("the rejected restore has made %s the owner", after.Hex())
+	if after := testbed.Try(checkpoint.Owner(s.Ctx(), s.disks.Bucket, options.Cluster)).OrFail(s.T); after != before {
+		s.Fatalf("the rejected restore has made %s the owner", after.Hex())
 	}
 }
 
 // loseAndRestoreNode loses the node's disks, restores it and returns the id of the new cluster.
 func (s *scenario) loseAndRestoreNode(options firn.RestoreOptions) kafka.UUID {
-	s.t.Helper()
+	s.Helper()
 	s.loseDisks()
 	s.restore(options)
 	return s.clusterID()
@@ -35,7 +36,7 @@ func (s *scenario) loseAndRestoreNode(options firn.RestoreOptions) kafka.UUID {
 func TestTakeOverIsRejectedIfASuccessorHasUploaded(t *testing.T) {
 	// No checkpoint lists the successor's uploads.
 	run(t, 92, append([]string{"firn.tier.checkpoint.interval.ms=3600000"}, fewJournals...), func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 300)
 		s.sink("events")
 		first := s.clusterID()
@@ -43,7 +44,7 @@ func TestTakeOverIsRejectedIfASuccessorHasUploaded(t *testing.T) {
 		third := s.loseAndRestoreNode(firn.RestoreOptions{})
 		s.produceTimed("events", 300, 300)
 		s.sink("events")
-		end := s.offsetAt("events", latestTiered) + 1
+		end := s.offsetAt("events", testbed.LatestTiered) + 1
 		s.loseDisks()
 		advice := "`firn restore --cluster " + third.Hex() + "`"
 		s.rejectsRestore(firn.RestoreOptions{Cluster: second, TakeOver: third}, advice)
@@ -58,7 +59,7 @@ func TestTakeOverIsRejectedIfASuccessorHasUploaded(t *testing.T) {
 
 func TestASuccessorThatWasReplacedIsNotRestored(t *testing.T) {
 	run(t, 93, fewJournals, func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 300)
 		s.sink("events")
 		s.checkpointed()
@@ -73,22 +74,22 @@ func TestASuccessorThatWasReplacedIsNotRestored(t *testing.T) {
 func TestTheLastSuccessorRestoresTheRemainingTopicsOfAnAncestor(t *testing.T) {
 	run(t, 94, fewJournals, func(s *scenario) {
 		for _, topic := range []string{"early", "continued", "remaining"} {
-			s.createTopic(topic, 1, tiered(nil))
+			s.CreateTopic(topic, 1, testbed.Tiered(nil))
 		}
 		sent := s.produceTimed("remaining", 0, 300)
 		s.sink("remaining")
 		s.checkpointed()
-		end, first := s.offsetAt("remaining", latestTiered)+1, s.clusterID()
+		end, first := s.offsetAt("remaining", testbed.LatestTiered)+1, s.clusterID()
 		second := s.loseAndRestoreNode(firn.RestoreOptions{Topics: []string{"early", "continued"}})
 		third := s.loseAndRestoreNode(firn.RestoreOptions{Topics: []string{"early"}})
 		s.stop()
 		s.rejectsRestore(firn.RestoreOptions{Cluster: first, Topics: []string{"continued"}}, "--cluster "+second.Hex())
 		s.restore(firn.RestoreOptions{Cluster: first, Topics: []string{"remaining"}})
-		expectSame(t, s.readTo("remaining", 0, 0, end), sent[:end])
+		testbed.ExpectSame(t, s.ReadTo("remaining", 0, 0, end), sent[:end])
 		s.produceTimed("remaining", 300, 300)
 		s.sink("remaining")
 		for _, ancestor := range []kafka.UUID{first, second} {
-			if owner := try(checkpoint.Owner(s.context(), s.disks.Bucket, ancestor)).orFail(t); owner != third {
+			if owner := testbed.Try(checkpoint.Owner(s.Ctx(), s.disks.Bucket, ancestor)).OrFail(t); owner != third {
 				t.Errorf("the owner of %s is %s", ancestor.Hex(), owner.Hex())
 			}
 		}
@@ -97,10 +98,10 @@ func TestTheLastSuccessorRestoresTheRemainingTopicsOfAnAncestor(t *testing.T) {
 
 func TestARestoreWithDamagedSegmentsNeedsConsent(t *testing.T) {
 	run(t, 95, append([]string{"firn.tier.checkpoint.interval.ms=3600000"}, fewJournals...), func(s *scenario) {
-		s.createTopic("events", 1, tiered(nil))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 300)
 		s.sink("events")
-		end, lost := s.offsetAt("events", latestTiered)+1, s.clusterID()
+		end, lost := s.offsetAt("events", testbed.LatestTiered)+1, s.clusterID()
 		s.loseDisks()
 		last := ""
 		for _, key := range s.objects() {
@@ -108,7 +109,7 @@ func TestARestoreWithDamagedSegmentsNeedsConsent(t *testing.T) {
 				last = max(last, key)
 			}
 		}
-		must(t, s.disks.Bucket.Put(s.context(), last, strings.NewReader("damage"), 6, objectstore.PutOptions{}))
+		testbed.Must(t, s.disks.Bucket.Put(s.Ctx(), last, strings.NewReader("damage"), 6, objectstore.PutOptions{}))
 		s.rejectsRestore(firn.RestoreOptions{Cluster: lost}, "--allow-damaged")
 		dry, err := s.tryRestore(firn.RestoreOptions{DryRun: true}, s.disks.Bucket)
 		if err != nil || len(endOf(t, dry, "events").Damaged) != 1 {

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // cachedChunks counts the files of the disk cache.
 func (s *scenario) cachedChunks() (count int) {
-	s.t.Helper()
-	for _, name := range try(s.disks.Files.List(path.Join(s.config().DataDir, "cache"))).orFail(s.t) {
+	s.Helper()
+	for _, name := range testbed.Try(s.disks.Files.List(path.Join(s.config().DataDir, "cache"))).OrFail(s.T) {
 		if strings.HasSuffix(name, ".chunk") {
 			count++
 		}
@@ -28,41 +30,41 @@ func TestDeletedRecordsLeaveTheDiskCache(t *testing.T) {
 		"firn.tier.merge.bytes=0", "firn.tier.undo.ms=0",
 	}
 	run(t, 154, settings, func(s *scenario) {
-		s.createTopic("events", 1, tiered(map[string]string{"internal.segment.bytes": "2000000"}))
-		client := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-		s.produce(client, numbered("events", 0, 0, 200, 100_000)...)
+		s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"internal.segment.bytes": "2000000"}))
+		client := s.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		s.Produce(client, testbed.Numbered("events", 0, 0, 200, 100_000)...)
 		client.Close()
 		s.sink("events")
 		fill := func(from int64) int {
 			for range 3 { // the cache keeps what is downloaded again, which takes more than the memory holds
-				s.readTo("events", 0, from, 200)
-				s.sleep(time.Minute)
+				s.ReadTo("events", 0, from, 200)
+				s.Sleep(time.Minute)
 			}
 			return s.cachedChunks()
 		}
 		all := fill(0)
 		s.stop()
 		s.start()
-		if s.sleep(time.Minute); all < 4 || s.cachedChunks() != all {
+		if s.Sleep(time.Minute); all < 4 || s.cachedChunks() != all {
 			t.Fatalf("%d chunks were cached, and %d are after a restart", all, s.cachedChunks())
 		}
 
 		s.deleteRecords("events", 100)
-		if s.sleep(time.Minute); s.cachedChunks() >= all || s.cachedChunks() == 0 {
+		if s.Sleep(time.Minute); s.cachedChunks() >= all || s.cachedChunks() == 0 {
 			t.Errorf("some records are deleted, and %d of %d chunks are left", s.cachedChunks(), all)
 		}
 		s.alterTopic("events", "cleanup.policy=compact", "internal.segment.bytes=100000000") // one object replaces all
-		if s.sleep(10 * time.Minute); s.cachedChunks() > 0 {
+		if s.Sleep(10 * time.Minute); s.cachedChunks() > 0 {
 			t.Errorf("compaction has replaced the objects, and %d chunks are left", s.cachedChunks())
 		}
 
 		if fill(100) == 0 {
 			t.Fatal("the compacted object is not cached")
 		}
-		try(s.admin().DeleteTopic(s.context(), "events")).orFail(t)
+		testbed.Try(s.Admin().DeleteTopic(s.Ctx(), "events")).OrFail(t)
 		s.stop()
 		s.start()
-		if s.sleep(time.Minute); s.cachedChunks() > 0 {
+		if s.Sleep(time.Minute); s.cachedChunks() > 0 {
 			t.Errorf("the topic is deleted, and %d chunks are left", s.cachedChunks())
 		}
 	})

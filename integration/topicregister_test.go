@@ -12,119 +12,49 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/firnlog/firn/integration/testbed"
 )
-
-// A topic is a register to those who administer it. Each of the operations below is refused in some states, so that its
-// outcome tells of what has happened before.
-type topicChange struct {
-	topic string
-	kind  topicChangeKind
-	// partitions are how many a topic is created with, or shall have; value is what a setting becomes.
-	partitions int
-	value      string
-}
-
-type topicChangeKind int
-
-const (
-	createTopic topicChangeKind = iota
-	deleteTopic
-	growTopic
-	alterTopic
-	readTopic // outcome.state has what was read
-)
-
-func (c topicChange) String() string {
-	switch c.kind {
-	case createTopic:
-		return fmt.Sprintf("create %s with %d partitions", c.topic, c.partitions)
-	case deleteTopic:
-		return "delete " + c.topic
-	case growTopic:
-		return fmt.Sprintf("give %s %d partitions", c.topic, c.partitions)
-	case alterTopic:
-		return fmt.Sprintf("alter %s to %s", c.topic, c.value)
-	default:
-		return "read " + c.topic
-	}
-}
-
-// topicState is a topic as clients see it; the zero value is none.
-type topicState struct {
-	partitions int
-	value      string // of the setting
-}
-
-func (s topicState) String() string {
-	if s.partitions == 0 {
-		return "no topic"
-	}
-	return fmt.Sprintf("%d partitions, %q", s.partitions, s.value)
-}
-
-// topicOutcome is what a change was answered.
-type topicOutcome struct {
-	err   error // nil, one of those that next gives, or errUnchanged
-	state topicState
-	// unknown: the change may have been made, may be made later, or never.
-	unknown bool
-}
-
-// errUnchanged stands for refusals that tell nothing of the topic: the change was not made.
-var errUnchanged = fmt.Errorf("the change was not made")
-
-func (o topicOutcome) String() string {
-	switch {
-	case o.unknown:
-		return "nobody knows"
-	case o.err != nil:
-		return o.err.Error()
-	case o.state != topicState{}:
-		return o.state.String()
-	default:
-		return "done"
-	}
-}
 
 // next is what a change does to a topic, and what it must be answered.
-func (s topicState) next(change topicChange) (topicState, error) {
+func next(s testbed.TopicState, change testbed.TopicChange) (testbed.TopicState, error) {
 	switch {
-	case change.kind == createTopic && s.partitions > 0:
+	case change.Kind == testbed.CreateTopic && s.Partitions > 0:
 		return s, kerr.TopicAlreadyExists
-	case change.kind == createTopic:
-		return topicState{partitions: change.partitions, value: change.value}, nil
-	case change.kind == readTopic:
+	case change.Kind == testbed.CreateTopic:
+		return testbed.TopicState{Partitions: change.Partitions, Value: change.Value}, nil
+	case change.Kind == testbed.ReadTopic:
 		return s, nil
-	case s.partitions == 0:
+	case s.Partitions == 0:
 		return s, kerr.UnknownTopicOrPartition
-	case change.kind == deleteTopic:
-		return topicState{}, nil
-	case change.kind == growTopic && change.partitions <= s.partitions:
+	case change.Kind == testbed.DeleteTopic:
+		return testbed.TopicState{}, nil
+	case change.Kind == testbed.GrowTopic && change.Partitions <= s.Partitions:
 		return s, kerr.InvalidPartitions
-	case change.kind == growTopic:
-		return topicState{partitions: change.partitions, value: s.value}, nil
+	case change.Kind == testbed.GrowTopic:
+		return testbed.TopicState{Partitions: change.Partitions, Value: s.Value}, nil
 	default:
-		return topicState{partitions: s.partitions, value: change.value}, nil
+		return testbed.TopicState{Partitions: s.Partitions, Value: change.Value}, nil
 	}
 }
 
 // topicModel says which histories of a topic are possible.
 func topicModel() porcupine.Model {
 	return porcupine.Model{
-		Init: func() any { return topicState{} },
+		Init: func() any { return testbed.TopicState{} },
 		Step: func(state, input, output any) (bool, any) {
-			before, change, outcome := state.(topicState), input.(topicChange), output.(topicOutcome)
-			after, rejection := before.next(change)
+			before, change, outcome := state.(testbed.TopicState), input.(testbed.TopicChange), output.(testbed.TopicOutcome)
+			after, rejection := next(before, change)
 			switch {
-			case outcome.unknown: // it ends after everything else, where it may as well not have been made
+			case outcome.Unknown: // it ends after everything else, where it may as well not have been made
 				return true, after
-			case change.kind == readTopic:
-				return outcome.state == before, before
+			case change.Kind == testbed.ReadTopic:
+				return outcome.State == before, before
 			}
-			return outcome.err == rejection, after
+			return outcome.Err == rejection, after
 		},
 		DescribeOperation: func(input, output any) string { return fmt.Sprintf("%v: %v", input, output) },
-		DescribeState:     func(state any) string { return state.(topicState).String() },
+		DescribeState:     func(state any) string { return state.(testbed.TopicState).String() },
 	}
 }
 
@@ -135,14 +65,14 @@ type topicHistory struct {
 }
 
 // do makes a change and notes when it was asked for and when it was answered.
-func (h *topicHistory) do(client int, change topicChange, perform func() topicOutcome) topicOutcome {
+func (h *topicHistory) do(client int, change testbed.TopicChange, perform func() testbed.TopicOutcome) testbed.TopicOutcome {
 	called := time.Now().UnixNano()
 	outcome := perform()
 	returned := time.Now().UnixNano()
-	if outcome.unknown {
+	if outcome.Unknown {
 		returned = math.MaxInt64
 	}
-	if outcome.err == errUnchanged {
+	if outcome.Err == testbed.ErrUnchanged {
 		return outcome // it tells nothing, and makes the search longer
 	}
 	h.mu.Lock()
@@ -150,7 +80,7 @@ func (h *topicHistory) do(client int, change topicChange, perform func() topicOu
 	if h.operations == nil {
 		h.operations = map[string][]porcupine.Operation{}
 	}
-	h.operations[change.topic] = append(h.operations[change.topic], porcupine.Operation{
+	h.operations[change.Topic] = append(h.operations[change.Topic], porcupine.Operation{
 		ClientId: client, Input: change, Call: called, Output: outcome, Return: returned,
 	})
 	return outcome
@@ -196,15 +126,15 @@ func (h *topicHistory) check(t *testing.T) {
 }
 
 func TestTheCheckerOfTopicsFindsContradictions(t *testing.T) {
-	create := topicChange{kind: createTopic, partitions: 1}
-	remove := topicChange{kind: deleteTopic}
-	grow := topicChange{kind: growTopic, partitions: 2}
-	read := topicChange{kind: readTopic}
-	at := func(from, to int64, change topicChange, outcome topicOutcome) porcupine.Operation {
+	create := testbed.TopicChange{Kind: testbed.CreateTopic, Partitions: 1}
+	remove := testbed.TopicChange{Kind: testbed.DeleteTopic}
+	grow := testbed.TopicChange{Kind: testbed.GrowTopic, Partitions: 2}
+	read := testbed.TopicChange{Kind: testbed.ReadTopic}
+	at := func(from, to int64, change testbed.TopicChange, outcome testbed.TopicOutcome) porcupine.Operation {
 		return porcupine.Operation{Call: from, Input: change, Output: outcome, Return: to}
 	}
-	done, unknown := topicOutcome{}, topicOutcome{unknown: true}
-	rejected := func(err error) topicOutcome { return topicOutcome{err: err} }
+	done, unknown := testbed.TopicOutcome{}, testbed.TopicOutcome{Unknown: true}
+	rejected := func(err error) testbed.TopicOutcome { return testbed.TopicOutcome{Err: err} }
 	for name, test := range map[string]struct {
 		possible bool
 		history  []porcupine.Operation
@@ -224,7 +154,7 @@ func TestTheCheckerOfTopicsFindsContradictions(t *testing.T) {
 		}},
 		"a change without anything to change": {false, []porcupine.Operation{at(3, 4, remove, done)}},
 		"fewer partitions than before": {false, []porcupine.Operation{
-			at(1, 2, create, done), at(3, 4, grow, done), at(5, 6, read, topicOutcome{state: topicState{partitions: 1}}),
+			at(1, 2, create, done), at(3, 4, grow, done), at(5, 6, read, testbed.TopicOutcome{State: testbed.TopicState{Partitions: 1}}),
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,46 +20,47 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 // transactional is a client of a transactional id.
 func (s *scenario) transactional(id string, options ...kgo.Opt) *kgo.Client {
-	s.t.Helper()
-	return s.client(append([]kgo.Opt{
+	s.Helper()
+	return s.Client(append([]kgo.Opt{
 		kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute), kgo.DefaultProduceTopic("events"),
 	}, options...)...)
 }
 
 // transact sends records in a transaction and ends it.
 func (s *scenario) transact(client *kgo.Client, how kgo.TransactionEndTry, values ...string) error {
-	s.t.Helper()
+	s.Helper()
 	if err := client.BeginTransaction(); err != nil {
 		return err
 	}
 	for _, value := range values {
-		if err := client.ProduceSync(s.context(), kgo.StringRecord(value)).FirstErr(); err != nil {
-			return errors.Join(err, client.EndTransaction(s.context(), kgo.TryAbort))
+		if err := client.ProduceSync(s.Ctx(), kgo.StringRecord(value)).FirstErr(); err != nil {
+			return errors.Join(err, client.EndTransaction(s.Ctx(), kgo.TryAbort))
 		}
 	}
-	return client.EndTransaction(s.context(), how)
+	return client.EndTransaction(s.Ctx(), how)
 }
 
 // committed reads the topic from its start to the last stable offset, as a reader of committed records.
-func (b *bubble) committed(topic string) []string {
-	b.t.Helper()
-	ends := try(b.admin().ListCommittedOffsets(b.context(), topic)).orFail(b.t)
+func committed(b *testbed.Clients, topic string) []string {
+	b.Helper()
+	ends := testbed.Try(b.Admin().ListCommittedOffsets(b.Ctx(), topic)).OrFail(b.T)
 	end, ok := ends.Lookup(topic, 0)
 	if !ok || end.Err != nil {
-		b.t.Fatalf("the last stable offset of %s: %+v", topic, end)
+		b.Fatalf("the last stable offset of %s: %+v", topic, end)
 	}
-	client := b.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
+	client := b.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
 	var values []string
 	for next := int64(0); next < end.Offset; {
-		fetches := client.PollFetches(b.context())
-		must(b.t, fetches.Err())
+		fetches := client.PollFetches(b.Ctx())
+		b.Must(fetches.Err())
 		fetches.EachRecord(func(record *kgo.Record) {
 			next = record.Offset + 1
 			if !record.Attrs.IsControl() {
@@ -77,13 +78,13 @@ type rawTransactions struct {
 }
 
 func (r rawTransactions) ask(version int16, request kmsg.Request) kmsg.Response {
-	r.s.t.Helper()
+	r.s.Helper()
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(request.Key(), version)
-	client := r.s.client(kgo.MaxVersions(versions), kgo.RequestRetries(0))
+	client := r.s.Client(kgo.MaxVersions(versions), kgo.RequestRetries(0))
 	defer client.Close()
 	request.SetVersion(version)
-	return try(client.Broker(1).Request(r.s.context(), request)).orFail(r.s.t)
+	return testbed.Try(client.Broker(1).Request(r.s.Ctx(), request)).OrFail(r.s.T)
 }
 
 func (r rawTransactions) begin(version int16, producer, epoch int64) *kmsg.InitProducerIDResponse {
@@ -121,22 +122,22 @@ func (r rawTransactions) end(version int16, producer int64, epoch int16, commit 
 }
 
 func (s *scenario) wantCode(what string, got int16, want *kerr.Error) {
-	s.t.Helper()
+	s.Helper()
 	code := int16(0)
 	if want != nil {
 		code = want.Code
 	}
 	if got != code {
-		s.t.Errorf("%s: %v, want %v", what, kerr.ErrorForCode(got), kerr.ErrorForCode(code))
+		s.Errorf("%s: %v, want %v", what, kerr.ErrorForCode(got), kerr.ErrorForCode(code))
 	}
 }
 
 // raw begins a transactional id whose coordinator is found first, as each client does.
 func (s *scenario) raw(id string) rawTransactions {
-	s.t.Helper()
+	s.Helper()
 	client := s.transactional(id)
-	_, _, err := client.ProducerID(s.context())
-	must(s.t, err)
+	_, _, err := client.ProducerID(s.Ctx())
+	s.Must(err)
 	client.Close()
 	return rawTransactions{s, id}
 }
@@ -144,7 +145,7 @@ func (s *scenario) raw(id string) rawTransactions {
 // TX-02: a fenced producer learns it by a code that its version knows.
 func TestTX02TheCodeOfAFenceDependsOnTheVersion(t *testing.T) {
 	run(t, 2, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		raw := s.raw("payments")
 		zombie := raw.begin(2, -1, -1)
 		owner := raw.begin(2, -1, -1)
@@ -177,7 +178,7 @@ func TestTX02TheCodeOfAFenceDependsOnTheVersion(t *testing.T) {
 
 func TestPartitionsJoinTogetherOrNotAtAll(t *testing.T) {
 	run(t, 3, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		raw := s.raw("payments")
 		producer := raw.begin(4, -1, -1)
 		request := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -200,15 +201,15 @@ func TestPartitionsJoinTogetherOrNotAtAll(t *testing.T) {
 // TX-07: an EndTxn whose answer got lost is repeated, and what is acknowledged is visible exactly once.
 func TestTX07RepeatedCommitsAreAcknowledgedOnce(t *testing.T) {
 	run(t, 7, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		client := s.transactional("payments")
 		raw := rawTransactions{s, "payments"}
 		var want []string
 		for i := range 20 {
-			id, epoch, err := client.ProducerID(s.context())
-			must(t, err)
+			id, epoch, err := client.ProducerID(s.Ctx())
+			testbed.Must(t, err)
 			value := fmt.Sprint("event ", i)
-			must(t, s.transact(client, kgo.TryCommit, value))
+			testbed.Must(t, s.transact(client, kgo.TryCommit, value))
 			want = append(want, value)
 			again := raw.end(5, id, epoch, true)
 			if again.ErrorCode != 0 || again.ProducerID != id || again.ProducerEpoch != epoch+1 {
@@ -216,7 +217,7 @@ func TestTX07RepeatedCommitsAreAcknowledgedOnce(t *testing.T) {
 			}
 			s.wantCode("the opposite", raw.end(5, id, epoch, false).ErrorCode, kerr.InvalidTxnState)
 		}
-		if got := s.committed("events"); !slices.Equal(got, want) {
+		if got := committed(s.Clients, "events"); !slices.Equal(got, want) {
 			t.Errorf("read %q", got)
 		}
 	})
@@ -225,26 +226,26 @@ func TestTX07RepeatedCommitsAreAcknowledgedOnce(t *testing.T) {
 // TX-01: a transaction past its time is aborted, and its producer is refused from then on.
 func TestTX01AProducerPastItsTimeIsRefused(t *testing.T) {
 	run(t, 1, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		client := s.transactional("payments", kgo.TransactionTimeout(time.Second))
-		id, epoch, err := client.ProducerID(s.context())
-		must(t, err)
-		must(t, client.BeginTransaction())
-		must(t, client.ProduceSync(s.context(), kgo.StringRecord("late")).FirstErr())
-		s.sleep(5 * time.Second)
+		id, epoch, err := client.ProducerID(s.Ctx())
+		testbed.Must(t, err)
+		testbed.Must(t, client.BeginTransaction())
+		testbed.Must(t, client.ProduceSync(s.Ctx(), kgo.StringRecord("late")).FirstErr())
+		s.Sleep(5 * time.Second)
 		raw := rawTransactions{s, "payments"}
 		s.wantCode("EndTxn v4", raw.end(4, id, epoch, true).ErrorCode, kerr.ProducerFenced)
 		s.wantCode("EndTxn v5", raw.end(5, id, epoch, true).ErrorCode, kerr.ProducerFenced)
 		s.wantCode("AddPartitionsToTxn", raw.add(3, id, epoch, "events"), kerr.ProducerFenced)
-		if err := client.ProduceSync(s.context(), kgo.StringRecord("later")).FirstErr(); err == nil {
+		if err := client.ProduceSync(s.Ctx(), kgo.StringRecord("later")).FirstErr(); err == nil {
 			t.Error("records of a transaction past its time are taken")
 		}
-		if got := s.committed("events"); len(got) != 0 {
+		if got := committed(s.Clients, "events"); len(got) != 0 {
 			t.Errorf("read %q", got)
 		}
 		next := s.transactional("payments")
-		must(t, s.transact(next, kgo.TryCommit, "in time"))
-		if got := s.committed("events"); !slices.Equal(got, []string{"in time"}) {
+		testbed.Must(t, s.transact(next, kgo.TryCommit, "in time"))
+		if got := committed(s.Clients, "events"); !slices.Equal(got, []string{"in time"}) {
 			t.Errorf("read %q", got)
 		}
 	})
@@ -254,22 +255,22 @@ func TestTX01AProducerPastItsTimeIsRefused(t *testing.T) {
 // that its successor has used already, and is refused. The successor goes on with its next one.
 func TestTheRecordsOfAFencedProducerDoNotDisturbItsSuccessor(t *testing.T) {
 	run(t, 8, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		send := func(client *kgo.Client, value string) error {
-			return client.ProduceSync(s.context(), kgo.StringRecord(value)).FirstErr()
+			return client.ProduceSync(s.Ctx(), kgo.StringRecord(value)).FirstErr()
 		}
 		old, successor := s.transactional("payments"), s.transactional("payments")
-		must(t, old.BeginTransaction())
-		must(t, send(old, "lost"))
-		must(t, successor.BeginTransaction())
-		must(t, send(successor, "first"))
-		must(t, send(successor, "second"))
+		testbed.Must(t, old.BeginTransaction())
+		testbed.Must(t, send(old, "lost"))
+		testbed.Must(t, successor.BeginTransaction())
+		testbed.Must(t, send(successor, "first"))
+		testbed.Must(t, send(successor, "second"))
 		if err := send(old, "late"); err == nil {
 			t.Error("records of a fenced producer are taken")
 		}
-		must(t, send(successor, "third"))
-		must(t, successor.EndTransaction(s.context(), kgo.TryCommit))
-		if got, want := s.committed("events"), []string{"first", "second", "third"}; !slices.Equal(got, want) {
+		testbed.Must(t, send(successor, "third"))
+		testbed.Must(t, successor.EndTransaction(s.Ctx(), kgo.TryCommit))
+		if got, want := committed(s.Clients, "events"), []string{"first", "second", "third"}; !slices.Equal(got, want) {
 			t.Errorf("read %q, want %q", got, want)
 		}
 	})
@@ -281,7 +282,7 @@ func TestTransactionsSurviveCrashes(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			run(t, seed, nil, func(s *scenario) {
-				s.createTopic("events", 1, nil)
+				s.CreateTopic("events", 1, nil)
 				const rounds = 8
 				acknowledged, unknown := map[string]bool{}, map[string]bool{}
 				var crashed <-chan struct{}
@@ -296,13 +297,13 @@ func TestTransactionsSurviveCrashes(t *testing.T) {
 							acknowledged[name] = true
 						}
 						if i == round%4 {
-							crashed = s.crashSoon(time.Duration(s.random.IntN(4000)) * time.Microsecond)
+							crashed = s.crashSoon(time.Duration(s.Random.IntN(4000)) * time.Microsecond)
 						}
 					}
 					<-crashed
 					client.Close()
 				}
-				s.wantWhole(s.committed("events"), acknowledged, unknown)
+				wantWhole(s.Clients, committed(s.Clients, "events"), acknowledged, unknown)
 			})
 		})
 	}
@@ -322,8 +323,8 @@ func (s *scenario) crashSoon(after time.Duration) <-chan struct{} {
 }
 
 // wantWhole checks what readers of committed records see of transactions of two records each.
-func (b *bubble) wantWhole(read []string, acknowledged, unknown map[string]bool) {
-	b.t.Helper()
+func wantWhole(b *testbed.Clients, read []string, acknowledged, unknown map[string]bool) {
+	b.Helper()
 	seen := map[string][]string{}
 	for _, value := range read {
 		name, part, _ := strings.Cut(value, " ")
@@ -331,15 +332,15 @@ func (b *bubble) wantWhole(read []string, acknowledged, unknown map[string]bool)
 	}
 	for name, parts := range seen {
 		if !slices.Equal(parts, []string{"first", "second"}) {
-			b.t.Errorf("transaction %s is seen as %q", name, parts)
+			b.Errorf("transaction %s is seen as %q", name, parts)
 		}
 		if !acknowledged[name] && !unknown[name] {
-			b.t.Errorf("transaction %s was aborted and is seen", name)
+			b.Errorf("transaction %s was aborted and is seen", name)
 		}
 	}
 	for name := range acknowledged {
 		if seen[name] == nil {
-			b.t.Errorf("transaction %s is acknowledged and not seen", name)
+			b.Errorf("transaction %s is acknowledged and not seen", name)
 		}
 	}
 }
@@ -348,14 +349,14 @@ func (b *bubble) wantWhole(read []string, acknowledged, unknown map[string]bool)
 // crashes of the broker. Each comes out once.
 func TestConsumeTransformProduce(t *testing.T) {
 	run(t, 5, nil, func(s *scenario) {
-		s.createTopic("in", 1, nil)
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("in", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		const records = 200
 		var want []string
-		source := s.client(kgo.DefaultProduceTopic("in"))
+		source := s.Client(kgo.DefaultProduceTopic("in"))
 		for i := range records {
 			want = append(want, fmt.Sprint("record ", i))
-			must(t, source.ProduceSync(s.context(), kgo.StringRecord(want[i])).FirstErr())
+			testbed.Must(t, source.ProduceSync(s.Ctx(), kgo.StringRecord(want[i])).FirstErr())
 		}
 		done := 0
 		for round := range 3 {
@@ -366,7 +367,7 @@ func TestConsumeTransformProduce(t *testing.T) {
 			session.Close()
 			s.crash(loseAnything)
 		}
-		got := s.committed("events")
+		got := committed(s.Clients, "events")
 		if !slices.Equal(got, want[:len(got)]) || len(got) < done {
 			t.Errorf("%d of %d came out: %q", len(got), done, got)
 		}
@@ -374,31 +375,31 @@ func TestConsumeTransformProduce(t *testing.T) {
 }
 
 func (s *scenario) groupSession() *kgo.GroupTransactSession {
-	s.t.Helper()
-	host := s.network.Host(clientHost)
-	return try(kgo.NewGroupTransactSession(
+	s.Helper()
+	host := s.Network.Host(testbed.ClientHost)
+	return testbed.Try(kgo.NewGroupTransactSession(
 		kgo.SeedBrokers(brokerAddress), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) }), kgo.TransactionalID("mover"),
 		kgo.ConsumerGroup("movers"), kgo.ConsumeTopics("in"), kgo.DefaultProduceTopic("events"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.FetchMaxPartitionBytes(600),
-	)).orFail(s.t)
+	)).OrFail(s.T)
 }
 
 // moveSome moves what one poll brings, and returns how many records were committed.
 func (s *scenario) moveSome(session *kgo.GroupTransactSession) int {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.context(), time.Minute)
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Ctx(), time.Minute)
 	defer cancel()
 	fetches := session.PollFetches(ctx)
-	must(s.t, session.Begin())
+	s.Must(session.Begin())
 	moved := 0
 	fetches.EachRecord(func(record *kgo.Record) {
 		session.Produce(ctx, kgo.StringRecord(string(record.Value)), nil)
 		moved++
 	})
 	committed, err := session.End(ctx, kgo.TryCommit)
-	must(s.t, err)
+	s.Must(err)
 	if !committed {
 		return 0
 	}
@@ -407,20 +408,20 @@ func (s *scenario) moveSome(session *kgo.GroupTransactSession) int {
 
 func TestTransactionsAreListedAndDescribed(t *testing.T) {
 	run(t, 6, nil, func(s *scenario) {
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		idle, busy := s.transactional("idle"), s.transactional("busy")
-		must(t, s.transact(idle, kgo.TryCommit, "x"))
-		must(t, busy.BeginTransaction())
-		must(t, busy.ProduceSync(s.context(), kgo.StringRecord("y")).FirstErr())
+		testbed.Must(t, s.transact(idle, kgo.TryCommit, "x"))
+		testbed.Must(t, busy.BeginTransaction())
+		testbed.Must(t, busy.ProduceSync(s.Ctx(), kgo.StringRecord("y")).FirstErr())
 		s.restart()
-		admin := s.admin()
-		listed := try(admin.ListTransactions(s.context(), nil, nil)).orFail(t)
+		admin := s.Admin()
+		listed := testbed.Try(admin.ListTransactions(s.Ctx(), nil, nil)).OrFail(t)
 		states := map[string]string{}
 		listed.Each(func(one kadm.ListedTransaction) { states[one.TxnID] = one.State })
 		if len(states) != 2 || states["idle"] != "CompleteCommit" || states["busy"] != "Ongoing" {
 			t.Errorf("listed %v", states)
 		}
-		described := try(admin.DescribeTransactions(s.context(), "busy", "nobody")).orFail(t)
+		described := testbed.Try(admin.DescribeTransactions(s.Ctx(), "busy", "nobody")).OrFail(t)
 		if one := described["busy"]; one.Err != nil || one.TimeoutMillis != 60000 || !one.Topics.Lookup("events", 0) {
 			t.Errorf("described %+v", one)
 		}
@@ -449,18 +450,18 @@ func TestWhoeverIsToldWhereTheCoordinatorIsFindsItThere(t *testing.T) {
 			}
 		}
 		s.restart()
-		s.createTopic("events", 1, nil)
+		s.CreateTopic("events", 1, nil)
 		versions := kversion.Stable()
 		versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 8) // which names topics
 		var clients sync.WaitGroup
 		for i := range 20 {
-			client := s.client(kgo.RequestRetries(0), kgo.MaxVersions(versions))
+			client := s.Client(kgo.RequestRetries(0), kgo.MaxVersions(versions))
 			clients.Go(func() {
 				time.Sleep(time.Duration(i) * 100 * time.Microsecond)
 				name, kind := fmt.Sprint("name ", i), int8(i%2)
 				find := kmsg.NewPtrFindCoordinatorRequest()
 				find.CoordinatorKeys, find.CoordinatorType = []string{name}, kind
-				found, err := client.Broker(1).Request(s.context(), find)
+				found, err := client.Broker(1).Request(s.Ctx(), find)
 				if err != nil {
 					t.Error(err)
 					return
@@ -469,7 +470,7 @@ func TestWhoeverIsToldWhereTheCoordinatorIsFindsItThere(t *testing.T) {
 					t.Errorf("client %d is not told: %v", i, kerr.ErrorForCode(code))
 					return
 				}
-				if err := useCoordinator(s.context(), client, kind, name); err != nil {
+				if err := useCoordinator(s.Ctx(), client, kind, name); err != nil {
 					t.Errorf("client %d does not find the coordinator of kind %d where it was told: %v", i, kind, err)
 				}
 			})

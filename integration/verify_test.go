@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
 )
 
 // verified asks for a verification and waits for its end.
 func (s *scenario) verified(query string) (answer view.Verification) {
-	s.t.Helper()
+	s.Helper()
 	if status, body := s.ask(http.MethodPost, view.PathVerify+"?"+query); status != http.StatusOK {
-		s.t.Fatalf("%s: %d %s", query, status, body)
+		s.Fatalf("%s: %d %s", query, status, body)
 	}
-	s.eventually("it is verified", func() bool {
+	eventually(s.Clients, "it is verified", func() bool {
 		answer = s.verification()
 		return !answer.Running
 	})
@@ -26,23 +27,23 @@ func (s *scenario) verified(query string) (answer view.Verification) {
 }
 
 func (s *scenario) verification() (answer view.Verification) {
-	s.t.Helper()
+	s.Helper()
 	_, body := s.get(view.PathVerify)
-	must(s.t, json.Unmarshal([]byte(body), &answer))
+	s.Must(json.Unmarshal([]byte(body), &answer))
 	return answer
 }
 
 func (s *scenario) garbage(method string) (answer view.Garbage) {
-	s.t.Helper()
+	s.Helper()
 	_, body := s.ask(method, view.PathGarbage)
-	must(s.t, json.Unmarshal([]byte(body), &answer))
+	s.Must(json.Unmarshal([]byte(body), &answer))
 	return answer
 }
 
 // The bucket is held against the manifests when somebody asks, and once in a while by itself; what is wrong is told.
 func TestTheBucketIsVerified(t *testing.T) {
 	run(t, 61, []string{"firn.tier.scrub.interval.ms=3600000"}, func(s *scenario) {
-		s.createTopic("events", 2, tiered(nil))
+		s.CreateTopic("events", 2, testbed.Tiered(nil))
 		s.produceTimed("events", 0, 400)
 		s.sink("events")
 		all := len(s.objects())
@@ -57,7 +58,7 @@ func TestTheBucketIsVerified(t *testing.T) {
 				t.Errorf("%s: %d %s", query, status, body)
 			}
 		}
-		s.sleep(time.Hour + time.Minute)
+		s.Sleep(time.Hour + time.Minute)
 		if scrub := s.verification(); !scrub.Scrub || len(scrub.Findings) > 0 {
 			t.Errorf("after its time: %+v", scrub)
 		}
@@ -67,7 +68,7 @@ func TestTheBucketIsVerified(t *testing.T) {
 				lost = key
 			}
 		}
-		must(t, s.bucket.Delete(s.context(), lost))
+		testbed.Must(t, s.bucket.Delete(s.Ctx(), lost))
 		found := s.verified("depth=listing&topic=events")
 		if found.Found["missing"] != 1 || len(found.Findings) != 1 || found.Findings[0].Key != lost {
 			t.Errorf("%+v, lost %s", found, lost)
@@ -85,15 +86,15 @@ func TestTheBucketIsVerified(t *testing.T) {
 // What waits to be deleted says for what: the grace time first, then two checkpoints without it.
 func TestGarbageTellsWhatItWaitsFor(t *testing.T) {
 	run(t, 62, []string{"firn.tier.undo.ms=0"}, func(s *scenario) {
-		s.createTopic("events", 1, tiered(map[string]string{"retention.ms": "3600000"}))
+		s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"retention.ms": "3600000"}))
 		s.produceTimed("events", 0, 600)
 		s.sink("events")
 		before := len(s.objects())
-		s.eventually("it has expired", func() bool { return s.garbage(http.MethodGet).Grace > 0 })
+		eventually(s.Clients, "it has expired", func() bool { return s.garbage(http.MethodGet).Grace > 0 })
 		if now := s.garbage(http.MethodPost); now.Due > 0 || now.Pins > 0 {
 			t.Errorf("%+v", now)
 		}
-		s.sleep(time.Hour)
+		s.Sleep(time.Hour)
 		if now := s.garbage(http.MethodPost); now.Grace+now.Checkpoints+now.Pins+now.Due > 0 || now.At == 0 || now.Error != "" {
 			t.Errorf("%+v", now)
 		}

@@ -107,7 +107,7 @@ func (c *cluster) start() *cluster {
 
 // live returns a node that runs.
 func (c *cluster) live() *testbed.Host {
-	return c.nodes[slices.IndexFunc(c.nodes, func(h *testbed.Host) bool { return h.Node != nil })]
+	return c.nodes[slices.IndexFunc(c.nodes, func(h *testbed.Host) bool { return h.Node() != nil })]
 }
 
 // leader waits until a partition exists and has a leader that runs.
@@ -117,7 +117,7 @@ func (c *cluster) leader(topic string, partition int32) (leader *testbed.Host) {
 		if p, found := c.live().Image().Partition(kafka.TopicPartition{Topic: topic, Partition: partition}); found && p.Leader > 0 {
 			leader = c.nodes[p.Leader-1]
 		}
-		return leader != nil && leader.Node != nil
+		return leader != nil && leader.Node() != nil
 	}, true)
 	return leader
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -51,7 +50,7 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 		w.Equal("own setting", topic.Configs["firn.export.interval.ms"], 60000)
 
 		w.Must(r.attachments().Detach(w.Ctx(), source))
-		markers, err := node.Inspect(r.Node).DeletedTopics()
+		markers, err := r.Inspect().DeletedTopics()
 		w.Must(err)
 		time.Sleep(5 * time.Minute)
 		w.Equal("topics and markers after the detach", len(r.Topics())+len(markers), 0)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
@@ -30,9 +29,9 @@ func TestAReplicaDropsErasedRecordsAtItsNextCheckpoint(t *testing.T) {
 		w.Equal("chunks are cached", cached(), true)
 		keys, _, err := keylist.Read(strings.NewReader("a\n"), keylist.Text, nil)
 		w.Must(err)
-		_, err = node.Inspect(r.Node).Eraser().Start(w.Ctx(), erase.Request{Topic: "orders", List: keys})
+		_, err = r.Inspect().Eraser().Start(w.Ctx(), erase.Request{Topic: "orders", List: keys})
 		w.Rejected(err, kafka.PolicyViolation, w.source.Image().ClusterID.Hex())
-		_, err = node.Inspect(w.source.Node).Eraser().Start(w.Ctx(), erase.Request{Topic: "orders", List: keys})
+		_, err = w.source.Inspect().Eraser().Start(w.Ctx(), erase.Request{Topic: "orders", List: keys})
 		w.Must(err)
 		time.Sleep(20 * time.Second) // the first periodic sweep comes later
 		w.Equal("chunks are cached after the erasure", cached(), false)

@@ -13,7 +13,6 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -118,7 +117,7 @@ func (w *world) restoreSource(options firn.RestoreOptions) int64 {
 	return max(tier.End, tier.Ceiling)
 }
 
-func (h *host) attachments() attach.Client { return node.Inspect(h.Node).Attachments() }
+func (h *host) attachments() attach.Client { return h.Inspect().Attachments() }
 
 func (h *host) status() attach.Status {
 	h.Helper()

@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn/broker/share/window"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -280,7 +279,7 @@ func (h *host) eraseKey(key string) {
 	h.Helper()
 	keys, _, err := keylist.Read(strings.NewReader(key+"\n"), keylist.Text, nil)
 	h.Must(err)
-	_, err = node.Inspect(h.Node).Eraser().Start(h.Ctx(), erase.Request{Topic: "orders", List: keys})
+	_, err = h.Inspect().Eraser().Start(h.Ctx(), erase.Request{Topic: "orders", List: keys})
 	h.Must(err)
 }
 

@@ -2,173 +2,97 @@ package testbed
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"slices"
-	"strings"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/integration/machine"
 )
 
-// Client returns a client that is closed when the test ends. Records name their partition.
-func (h *Host) Client(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(h.Seeds...), kgo.Dialer(h.Dial), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithDecompressor(machine.Decompressor()),
-		kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(), kgo.FetchMaxWait(500 * time.Millisecond),
-	}, options...)...)
-	h.Must(err)
-	h.Cleanup(client.Close)
+// LAN is the latency between the hosts of a Cluster. Without any, a client that retries at once would stop fake time.
+const LAN = 200 * time.Microsecond
+
+// Clients creates the clients of one cluster, which survive the restarts of its nodes.
+type Clients struct {
+	*World
+	Seed    uint64
+	Random  *rand.Rand
+	Brokers []string // the bootstrap servers
+}
+
+// NewClients returns the clients of a new World. It must be called in a bubble.
+func NewClients(t *testing.T, seed uint64, brokers ...string) *Clients {
+	w := NewWorld(t)
+	w.latency, w.patience, w.logLevel = LAN, 10*time.Minute, slog.LevelInfo
+	return &Clients{World: w, Seed: seed, Random: rand.New(rand.NewPCG(seed, 0)), Brokers: brokers}
+}
+
+// RequestContext bounds one request of a client that retries.
+func RequestContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), 30*time.Second)
+}
+
+// Client returns a client that is closed when the test ends.
+func (c *Clients) Client(options ...kgo.Opt) *kgo.Client {
+	c.Helper()
+	client := Try(kgo.NewClient(c.Options(options...)...)).OrFail(c.T)
+	c.Cleanup(client.Close)
 	return client
 }
 
+// Options adds options to the defaults of a client.
+func (c *Clients) Options(options ...kgo.Opt) []kgo.Opt {
+	host := c.Network.Host(ClientHost)
+	return append([]kgo.Opt{
+		kgo.SeedBrokers(c.Brokers...),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // that of the client's own dialer
+			defer cancel()
+			return host.Dial(ctx, address)
+		}),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.WithDecompressor(machine.Decompressor()),
+		kgo.WithLogger(kgo.BasicLogger(c.Output(), kgo.LogLevelInfo, nil)),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.AlwaysRetryEOF(), // else it takes a broker that is killed before its first answer for one that wants SASL
+	}, options...)
+}
+
 // Admin returns a new admin client.
-func (h *Host) Admin() *kadm.Client { return kadm.NewClient(h.Client()) }
-
-// HTTP sends a request to the node's HTTP listener.
-func (h *Host) HTTP(method, path, body string) (status int, text string) {
-	h.Helper()
-	request, err := http.NewRequest(method, "http://"+h.Name+":9644"+path, strings.NewReader(body))
-	h.Must(err)
-	request.Header.Set("Content-Type", "application/json")
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: h.Dial}}
-	response, err := client.Do(request)
-	h.Must(err)
-	defer response.Body.Close()
-	data, err := io.ReadAll(response.Body)
-	h.Must(err)
-	return response.StatusCode, string(data)
+func (c *Clients) Admin() *kadm.Client {
+	c.Helper()
+	return kadm.NewClient(c.Client())
 }
 
-// Post sends a request that must succeed.
-func (h *Host) Post(path, body string) {
-	h.Helper()
-	if status, text := h.HTTP(http.MethodPost, path, body); status >= http.StatusMultipleChoices {
-		h.Fatalf("POST %s: %s", path, text)
-	}
+// Sleep lets time pass, and then waits until all other goroutines are blocked.
+func (c *Clients) Sleep(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
 }
 
-// Create creates a topic with the default replication factor. Settings are KEY=VALUE.
-func (h *Host) Create(topic string, partitions int32, settings ...string) {
-	h.Helper()
-	values := map[string]*string{}
-	for _, setting := range settings {
-		key, value, _ := strings.Cut(setting, "=")
-		values[key] = &value
-	}
-	_, err := h.Admin().CreateTopic(h.Ctx(), partitions, -1, values, topic)
-	h.Must(err)
+// Within waits for a condition, and ends the test if that takes longer than patience.
+func (c *Clients) Within(patience time.Duration, what string, holds func() bool) {
+	c.Helper()
+	c.Await(patience, 10*time.Millisecond, what, holds)
 }
 
-// Alter changes a topic setting.
-func (h *Host) Alter(topic, name, value string) error {
-	altered, err := h.Admin().AlterTopicConfigs(h.Ctx(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
-	h.Must(err)
-	if altered[0].Err != nil {
-		return fmt.Errorf("%s: %w", altered[0].ErrMessage, altered[0].Err)
-	}
-	return nil
-}
-
-// DeleteTopic deletes a topic.
-func (h *Host) DeleteTopic(topic string) {
-	h.Helper()
-	_, err := h.Admin().DeleteTopic(h.Ctx(), topic)
-	h.Must(err)
-}
-
-// Write appends a record for each word, with the word's first letter as its key.
-func (h *Host) Write(topic string, partition int32, words string) {
-	h.Helper()
-	client := h.Client()
-	defer client.Close()
-	h.Must(h.Send(client, topic, partition, words))
-}
-
-// Send is Write with a given client.
-func (w *World) Send(client *kgo.Client, topic string, partition int32, words string) error {
-	for word := range strings.FieldsSeq(words) {
-		record := &kgo.Record{Topic: topic, Partition: partition, Key: []byte(word[:1]), Value: []byte(word)}
-		if err := client.ProduceSync(w.Ctx(), record).FirstErr(); err != nil {
-			return err
+// Await is Within with a given first pause. The pauses grow.
+func (c *Clients) Await(patience, pause time.Duration, what string, holds func() bool) {
+	c.Helper()
+	for waited := time.Duration(0); waited < patience; {
+		if synctest.Wait(); holds() {
+			return
 		}
+		step := pause + waited/16
+		<-time.After(step)
+		waited += step
 	}
-	return nil
-}
-
-// Poll returns the records that a consumer gets until it is idle, as sorted OFFSET:VALUE. Any error fails the test.
-func (w *World) Poll(client *kgo.Client) string {
-	w.Helper()
-	var all []string
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), w.Takes(3*time.Second, 6*time.Second))
-		fetches := client.PollFetches(ctx)
-		cancel()
-		if errors.Is(fetches.Err(), context.DeadlineExceeded) {
-			slices.Sort(all)
-			return strings.Join(all, " ")
-		}
-		w.Must(fetches.Err())
-		for _, r := range fetches.Records() {
-			all = append(all, fmt.Sprintf("%d:%s", r.Offset, r.Value))
-		}
-	}
-}
-
-// Read polls a topic with a new consumer.
-func (h *Host) Read(topic string, options ...kgo.Opt) string {
-	h.Helper()
-	client := h.Client(append(options, kgo.ConsumeTopics(topic))...)
-	defer client.Close()
-	return h.Poll(client)
-}
-
-// Fetch sends one request for partition 0 to this node.
-func (h *Host) Fetch(topic string, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
-	request, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	info, _ := h.Image().TopicInfo(topic)
-	p.FetchOffset, p.PartitionMaxBytes = offset, 1<<20
-	request.ReplicaID, request.SessionEpoch = -1, -1
-	request.MinBytes, request.MaxWaitMillis = 1, int32(wait.Milliseconds())
-	request.Topics = []kmsg.FetchRequestTopic{{TopicID: info.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	response, err := request.RequestWith(h.Ctx(), h.Client(kgo.SeedBrokers(h.Name + ":9092")).SeedBrokers()[0])
-	h.Must(err)
-	return response.Topics[0].Partitions[0]
-}
-
-// Commit commits an offset for a group without members.
-func (h *Host) Commit(group, topic string, partition int32, offset int64) {
-	h.Helper()
-	h.Must(h.Admin().CommitAllOffsets(h.Ctx(), group, At(topic, partition, offset)))
-}
-
-// At returns one offset, with leader epoch 0.
-func At(topic string, partition int32, offset int64) (offsets kadm.Offsets) {
-	offsets.AddOffset(topic, partition, offset, 0)
-	return offsets
-}
-
-// Committed returns the offsets of a group, as TOPIC-PARTITION@OFFSET.
-func (h *Host) Committed(group string) (all []string) {
-	h.Helper()
-	offsets, err := h.Admin().FetchOffsets(h.Ctx(), group)
-	h.Must(err, offsets.Error())
-	for _, o := range offsets.Sorted() {
-		all = append(all, fmt.Sprintf("%s-%d@%d", o.Topic, o.Partition, o.At))
-	}
-	return all
-}
-
-// Topics returns the names of all topics that are not internal.
-func (h *Host) Topics() []string {
-	topics, err := h.Admin().ListTopics(h.Ctx())
-	h.Must(err)
-	return topics.Names()
+	c.Fatalf("for %v it did not come true that %s", patience, what)
 }

@@ -1,3 +1,8 @@
-// Package testbed runs the nodes of several clusters and their clients in one synctest bubble, on an in-memory
-// network. It also has the clients that the cluster tests share with the simulation. The product never uses it.
+// Package testbed runs whole nodes and their clients in a synctest bubble, with in-memory networks, disks and buckets.
+//
+// A [World] has the network, and a [Host] starts, stops and crashes one node. Tests of several clusters, such as those
+// of links, use these directly. A [Cluster] numbers the hosts of one cluster, injects faults, and has the steps and
+// checks that several test packages need. What only one package needs is a function in that package.
+//
+// The simulation uses only [Grants]. The product never uses this package.
 package testbed

@@ -21,7 +21,7 @@ func (w *World) ExpectHealthy() {
 		return
 	}
 	<-time.After(healthSettles)
-	running := slices.DeleteFunc(slices.Clone(w.Hosts), func(h *Host) bool { return h.Node == nil })
+	running := slices.DeleteFunc(slices.Clone(w.Hosts), func(h *Host) bool { return h.Node() == nil })
 	if len(running) < len(w.Hosts) {
 		w.MayEndWith("voters_missing", "brokers_fenced", "partitions_under_replicated")
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -13,20 +15,30 @@ import (
 	"github.com/firnlog/firn/internal/network"
 )
 
+// ClientHost is the host on which clients run.
+const ClientHost = "client"
+
 // World is a test with its network and hosts.
 type World struct {
 	*testing.T
 	Network *network.Memory
 	Hosts   []*Host
+	Logs    io.Writer // gets the logs of nodes that start later
 	// DefaultTimers leaves the intervals of background work at their defaults, unless a host sets them.
 	DefaultTimers bool
 
+	latency  time.Duration // between two hosts
+	patience time.Duration // of Ctx
+	logLevel slog.Level
 	provoked []string // names of health checks
 }
 
 // NewWorld must be called in a bubble. The nodes stop when the test ends.
 func NewWorld(t *testing.T) *World {
-	w := &World{T: t, Network: network.NewMemory()}
+	w := &World{
+		T: t, Network: network.NewMemory(), Logs: t.Output(),
+		latency: time.Millisecond, patience: time.Minute, logLevel: slog.LevelWarn,
+	}
 	t.Cleanup(func() { OnAll(w.Hosts, (*Host).Stop) })
 	return w
 }
@@ -42,12 +54,12 @@ func OnAll(hosts []*Host, do func(*Host)) {
 
 // Dial connects from the host of the clients.
 func (w *World) Dial(ctx context.Context, _, address string) (net.Conn, error) {
-	return w.Network.Host("client").Dial(ctx, address)
+	return w.Network.Host(ClientHost).Dial(ctx, address)
 }
 
-// Ctx returns a context that ends after a minute.
+// Ctx returns a context for one step of a test. It ends after a minute, or after ten in the world of NewClients.
 func (w *World) Ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), w.patience)
 	w.Cleanup(cancel)
 	return ctx
 }

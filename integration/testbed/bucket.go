@@ -1,0 +1,88 @@
+package testbed
+
+import (
+	"bytes"
+	"io"
+	"strings"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// ClusterID returns the id of the cluster.
+func (c *Cluster) ClusterID() kafka.UUID {
+	c.Helper()
+	return Try(kafka.ParseUUID(Try(c.Admin().BrokerMetadata(c.Ctx())).OrFail(c.T).Cluster)).OrFail(c.T)
+}
+
+// PrefixOf returns the prefix of a topic's objects.
+func (c *Cluster) PrefixOf(topic string) string {
+	c.Helper()
+	topics := Try(c.Admin().ListTopics(c.Ctx(), topic)).OrFail(c.T)
+	c.Must(topics.Error())
+	return segment.TopicPrefix(c.ClusterID(), kafka.UUID(topics[topic].ID))
+}
+
+// Objects returns the keys in the bucket that have a prefix.
+func (c *Cluster) Objects(prefix string) (keys []string) {
+	c.Helper()
+	c.Must(c.Bucket.List(c.Ctx(), prefix, "", func(object objectstore.ObjectInfo) error {
+		keys = append(keys, object.Key)
+		return nil
+	}))
+	return keys
+}
+
+// Segments returns the keys of all remote segments, in order.
+func (c *Cluster) Segments() []string {
+	c.Helper()
+	var keys []string
+	c.Must(c.Bucket.List(c.Ctx(), "", "", func(info objectstore.ObjectInfo) error {
+		if strings.HasSuffix(info.Key, ".seg") {
+			keys = append(keys, info.Key)
+		}
+		return nil
+	}))
+	return keys
+}
+
+// PutObject writes an object directly to the bucket.
+func (c *Cluster) PutObject(key string, data []byte) {
+	c.Must(c.Bucket.Put(c.Ctx(), key, bytes.NewReader(data), int64(len(data)), objectstore.PutOptions{}))
+}
+
+// Unpacked returns the batches of a segment object, and other objects as they are.
+func (c *Cluster) Unpacked(object []byte) []byte {
+	tail, err := segment.Verify(c.Ctx(), bytes.NewReader(object), int64(len(object)))
+	if err != nil {
+		return object
+	}
+	plain := segment.NewCodec(nil).Data(c.Ctx(), bytes.NewReader(object), tail)
+	return Try(io.ReadAll(io.NewSectionReader(plain, 0, tail.DataBytes))).OrFail(c.T)
+}
+
+// CeilingOf returns the offset ceiling of partition 0 according to node 4, or 0.
+func (c *Cluster) CeilingOf(name string) int64 {
+	if topic, found := c.Inspect(4).Image().Topic(name); found && topic.Partitions[0].Tier != nil {
+		return topic.Partitions[0].Tier.Ceiling
+	}
+	return 0
+}
+
+// ErasedKey is the key that the scenarios erase.
+const ErasedKey = "forget-me-7f3a"
+
+// HasErasedKey reports whether data contains ErasedKey, even in a compressed batch.
+func HasErasedKey(data []byte) bool {
+	var records record.Iterator
+	for batch, rest, err := record.Next(data); err == nil; batch, rest, err = record.Next(rest) {
+		for _ = records.Reset(batch); records.Next(); {
+			if string(records.Record().Key) == ErasedKey {
+				return true
+			}
+		}
+	}
+	return bytes.Contains(data, []byte(ErasedKey))
+}

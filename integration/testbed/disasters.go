@@ -1,0 +1,75 @@
+package testbed
+
+import (
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/restore"
+)
+
+// tryRestore runs `firn restore` on a stopped node.
+func (c *Cluster) tryRestore(id int, options firn.RestoreOptions) (*firn.RestoreReport, error) {
+	c.Helper()
+	m := c.Member(id)
+	return firn.Restore(c.Ctx(), m.Config(), firn.Dependencies{
+		Logger: slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		FS:     m.Disks.Files, PebbleFS: m.Disks.Metadata(),
+		Network: c.Network.Host(HostName(id)), Bucket: c.Bucket, Features: m.Features,
+	}, options)
+}
+
+// Restore is TryRestore, and ends the test on an error.
+func (c *Cluster) Restore(id int, options firn.RestoreOptions) *firn.RestoreReport {
+	c.Helper()
+	return Try(c.tryRestore(id, options)).OrFail(c.T)
+}
+
+// RejectsRestore checks that a restore fails with an error that contains the words.
+func (c *Cluster) RejectsRestore(id int, options firn.RestoreOptions, words string) {
+	c.Helper()
+	if _, err := c.tryRestore(id, options); err == nil || !strings.Contains(err.Error(), words) {
+		c.Errorf("a restore on node %d is not refused for %q: %v", id, words, err)
+	}
+}
+
+// Recover runs `firn cluster recover` on a stopped node.
+func (c *Cluster) Recover(id int, options firn.RecoverOptions) (*firn.RecoverReport, error) {
+	c.Helper()
+	m := c.Members[id]
+	c.Network.PowerOn(HostName(id))
+	return firn.Recover(c.Ctx(), m.Config(), firn.Dependencies{
+		Logger: slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		FS:     m.Disks.Files, PebbleFS: m.Disks.Metadata(),
+		Network: c.Network.Host(HostName(id)), Bucket: machine.AsOpened(c.Bucket), Features: m.Features,
+	}, options)
+}
+
+// LoseTheVoter waits for a checkpoint, destroys node 1, and recovers the stopped node 4.
+func (c *Cluster) LoseTheVoter(alsoLost ...kafka.BrokerID) *firn.RecoverReport {
+	c.Sleep(10 * time.Second)
+	c.Crash(machine.LoseAllUnsynced, 1)
+	return c.RecoverNode4(alsoLost...)
+}
+
+// RecoverNode4 is LoseTheVoter for a node 1 that has stopped.
+func (c *Cluster) RecoverNode4(alsoLost ...kafka.BrokerID) *firn.RecoverReport {
+	c.Wipe(1)
+	c.Voters, c.Brokers = []int{4}, []string{Address(4)}
+	report := Try(c.Recover(4, firn.RecoverOptions{Execute: true, Lost: append(alsoLost, 1)})).OrFail(c.T)
+	c.Begin(4)
+	return report
+}
+
+// Adopt makes a stopped node the owner of its cluster's objects in the bucket.
+func (c *Cluster) Adopt(id int, options restore.AdoptOptions) *restore.AdoptReport {
+	c.Helper()
+	m := c.Members[id]
+	return Try(restore.Adopt(c.Ctx(), m.Config(), firn.Dependencies{
+		Logger: slog.New(slog.DiscardHandler), FS: m.Disks.Files, PebbleFS: m.Disks.Metadata(),
+		Network: c.Network.Host(HostName(id)), Bucket: c.Bucket,
+	}, options)).OrFail(c.T)
+}
