@@ -121,7 +121,7 @@ long-kills: build versitygw ## test three processes under kill -9 and dropped co
 	  -run '^TestReplicasLoseNothing' -args -faults-for 10m
 
 long-guards: ## send the largest accepted requests of every API, and bound their memory
-	CGO_ENABLED=0 $(GO) test -count=1 -timeout 30m ./integration/guards -args -full-size
+	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m ./integration/guards -args -full-size
 
 long-undo: build versitygw ## delete topics and records on three processes, and undo that under kill -9
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m -v ./integration/process \
@@ -140,7 +140,7 @@ long-links: build python java ## migrate from Apache Kafka: under kill -9, with 
 	  -run '^TestLongLink' -args -link-rounds 3
 
 long-timers: ## test links and read replicas with the default intervals of background work
-	CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers
+	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers
 
 long-disasters: build versitygw gopeers python node java iceberg spark ## restore three nodes under Kafka Streams, imports and exports; read across the gap with seven clients
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \

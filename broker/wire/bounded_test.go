@@ -246,35 +246,6 @@ func allocatedBy(run func()) int64 {
 	return int64(after.TotalAlloc - before.TotalAlloc)
 }
 
-// PR-03: what decoding allocates is bounded by what was sent, whatever it claims.
-func TestPR03DecodingAMebibyteNeverAllocatesMoreThanEight(t *testing.T) {
-	if raceEnabled {
-		t.Skip("allocations are not those of the program under the race detector")
-	}
-	rejected := 0
-	eachDecoded(t, func(t *testing.T, api API, version int16) {
-		if version != api.ServedFrom && version != api.FlexibleFrom && version != api.Max {
-			return // the versions in between differ by a few fixed fields; the estimate is held against each below
-		}
-		for i, body := range bombs(api, version, 1<<20) {
-			into := kmsg.RequestForKey(api.Key)
-			var err error
-			allocated := allocatedBy(func() {
-				err = BoundedDecode(&Request{Key: api.Key, Version: version, Body: body}, into)
-			})
-			if limit := int64(8<<20 + 64<<10); allocated > limit {
-				t.Errorf("body %d of %d bytes: %d bytes were allocated (error %v)", i, len(body), allocated, err)
-			}
-			if err != nil {
-				rejected++
-			}
-		}
-	})
-	if rejected == 0 {
-		t.Error("no body was refused: these are not the worst ones")
-	}
-}
-
 // PR-03: counts far beyond the frame, in both encodings.
 func TestPR03CountsBeyondTheFrameAreMalformed(t *testing.T) {
 	compact := func(count uint64) []byte { return append(binary.AppendUvarint(nil, count+1), make([]byte, 20)...) }

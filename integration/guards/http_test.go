@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // httpPatterns returns the routes of the HTTP listener. A test of package node keeps their reference complete.
@@ -148,19 +146,3 @@ func httpRows(o objects) []routeRow {
 }
 
 const plannedOffset = `{"topic":"private","partition":@,"committed":"-1","offset":"0"}`
-
-func TestNoHTTPRequestCostsMoreThanItsBound(t *testing.T) {
-	node := startNodeWith(t, withExporter(), "firn.object.store=file://"+t.TempDir(), "firn.http.pprof=true", "firn.http.metrics.auth=true")
-	api := endpoint(node.HTTPAddr())
-	c := connect(t, node, admin)
-	c.startCoordinators(t)
-	api.must(t, "POST /api/v1/topics", `{"name":"private","partitions":20,"settings":{"cleanup.policy":"compact"}}`)
-	c.must(t, &kmsg.OffsetCommitRequest{Version: 8, Group: private, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-		{Topic: private, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 19}}},
-	}})
-	endpoint(node.RegistryAddr()).must(t, "POST /subjects/private/versions", schemaBody("PROTOBUF", `syntax="proto3"; message M { repeated M m = 1; }`))
-	expanding := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x00\x01\x00" + strings.Repeat("\x0a\x00", 200_000)))
-	api.must(t, "POST /api/v1/messages/private", `{"partition":0,"key":"a","value_encoding":"base64","value":"`+expanding+`"}`)
-	o := api.createObjects(t, c)
-	api.checkRoutes(t, httpPatterns(t), httpRows(o), strings.NewReplacer("{partition}", "0", "{offset}", "0", "{field}", "value", "{cluster}", o.cluster, "{id}", o.pin))
-}

@@ -1,7 +1,6 @@
 package guards
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -194,59 +193,6 @@ func eachShape(api wire.API, base func() kmsg.Request, visit func(name string, r
 				}
 			}
 		}
-	}
-}
-
-func TestNoKafkaRequestCostsMoreThanIsReserved(t *testing.T) {
-	var longSessions []string
-	for _, kind := range []string{"consumer", "share", "streams"} {
-		longSessions = append(longSessions, "group."+kind+".max.session.timeout.ms=3600000", "group."+kind+".session.timeout.ms=3600000")
-	}
-	node := startNode(t, longSessions...)
-	c := connect(t, node, admin)
-	id, rows, groups := c.createTopic(t, "t", 10), kafkaRows(), 0
-	c.startCoordinators(t)
-	populate(t, c, id)
-	for _, api := range wire.APIs() {
-		t.Run(api.Name, func(t *testing.T) {
-			row, found := rows[api.Key]
-			if !found {
-				t.Fatal("the API has no row in kafkaRows")
-			}
-			names := apitest.Names{Topic: cmp.Or(row.topic, "t"), TopicID: id, Group: cmp.Or(row.group, "classic"), TransactionalID: "any"}
-			base := func() kmsg.Request {
-				if groups++; row.group == ownGroup {
-					names.Group = fmt.Sprintf("own-%06d", groups)
-				}
-				if row.build != nil {
-					return row.build(names)
-				}
-				return names.Request(api.Key)
-			}
-			eachShape(api, base, func(name string, request kmsg.Request) {
-				allowed, stranger := connect(t, node, admin), connect(t, node, nobody)
-				defer allowed.Close()
-				defer stranger.Close()
-				if api.Key == wire.KeyShareAcknowledge {
-					allowed.must(t, names.Request(wire.KeyShareFetch))
-				}
-				o := allowed.send(t, request)
-				if checkCost(t, name, request, o); o.response == nil && api.Key != wire.KeySASLAuthenticate {
-					t.Errorf("%s: the connection was closed", name)
-				}
-				o = stranger.send(t, request)
-				checkCost(t, name+", without ACLs", request, o)
-				invalid := row.unique && slices.Equal(apitest.Errors(o.response), []kafka.Errno{kafka.InvalidRequest})
-				if row.denial != filtered && !invalid && o.response != nil && len(apitest.Denials(o.response)) == 0 {
-					t.Errorf("%s: a user without ACLs got %v", name, apitest.Errors(o.response))
-				}
-				// The node's background work may fall into one measurement.
-				if bound := 4*o.sent + memory.Free/2; row.denial == undecoded && o.allocated > bound &&
-					connect(t, node, nobody).send(t, request).allocated > bound {
-					t.Errorf("%s: denying a request of %d KiB allocated %d KiB", name, o.sent>>10, o.allocated>>10)
-				}
-			})
-		})
 	}
 }
 

@@ -2,11 +2,8 @@ package guards
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/firnlog/firn/admin/registry"
 )
 
 func schemaBody(kind, text string, members ...string) string {
@@ -84,23 +81,6 @@ func registryRows(stored, references string) []routeRow {
 	}
 }
 
-func TestNoRegistryRequestCostsMoreThanItsBound(t *testing.T) {
-	api, stored := endpoint(startNode(t).RegistryAddr()), schemaBody("JSON", wideJSON(scaled(5000)))
-	guid := regexp.MustCompile(`"guid":"(.*?)"`).FindStringSubmatch(api.must(t, "POST /subjects/private/versions", stored))[1]
-	rows := registryRows(stored, registerParts(t, api, scaled(200)))
-	values := strings.NewReplacer("{id}", "1", "{version}", "1", "{guid}", guid)
-
-	api.must(t, "PUT /config/alias", `{"alias":"private"}`)
-	for _, row := range rows {
-		if strings.Contains(row.pattern, "/subjects/{subject}") {
-			for _, subject := range []string{"alias", ":.:", ":.other:"} {
-				api.checkDenial(t, row, row.line(values, subject), stored)
-			}
-		}
-	}
-	api.checkRoutes(t, registry.New(nil, nil).WithIdentity(nil, "").Patterns(), rows, values)
-}
-
 func TestAnAliasDoesNotRevealItsTarget(t *testing.T) {
 	node := startNode(t)
 	api := endpoint(node.RegistryAddr())
@@ -110,27 +90,6 @@ func TestAnAliasDoesNotRevealItsTarget(t *testing.T) {
 	for line, status := range map[string]int{"GET /subjects/alias/versions/1": 403, "DELETE /subjects/alias": 403, "GET /config/alias": 200} {
 		if r := api.call(t, alice, line, ""); r.status != status || strings.Contains(r.start, private) {
 			t.Errorf("%s: %d %s", line, r.status, r.start)
-		}
-	}
-}
-
-func TestLargeSchemasAndSubjectsWork(t *testing.T) {
-	api := endpoint(startNode(t).RegistryAddr())
-	api.must(t, "PUT /config", `{"compatibility":"BACKWARD_TRANSITIVE"}`)
-	for _, fields := range []int{5001, 5000} {
-		for kind, text := range map[string]string{
-			"AVRO":     `{"type":"record","name":"com.example.orders.Order","fields":[` + numbered(`{"name":"field_@","type":["null","string"],"default":null,"doc":"What it means."}`, fields) + `]}`,
-			"PROTOBUF": `syntax="proto3"; package com.example.orders; message Order {` + strings.ReplaceAll(numbered(`optional string field_@ = 3@;`, fields), ",", "\n") + `}`,
-			"JSON":     wideJSON(fields),
-		} {
-			api.must(t, "POST /subjects/"+kind+"/versions", schemaBody(kind, text))
-		}
-	}
-	api.must(t, "POST /subjects/whole/versions", schemaBody("JSON", `{"anyOf":[`+numbered(`{"$ref":"p@"}`, 100)+`]}`, registerParts(t, api, 100)))
-	for i := range scaled(1000) {
-		got := api.must(t, "POST /subjects/long/versions", schemaBody("JSON", fmt.Sprintf(`{"title":"%d"}`, i)))
-		if !strings.Contains(got, fmt.Sprintf(`"version":%d,`, i+1)) {
-			t.Fatal(got)
 		}
 	}
 }

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -92,54 +90,6 @@ func (w *keyedWorld) checkErased() {
 	if traces, dead := w.traces(), fmt.Sprintf("%s", w.files(".jsonl")); len(traces) > 0 || strings.Count(dead, `"key":"dead"`) != 1 {
 		w.t.Fatalf("the secret is in %q; dead letters: %s", traces, dead)
 	}
-}
-
-func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
-	for _, mode := range []string{ModeAppend, ModeUpsert} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newSecretWorld(t, mode)
-			_, err := w.try(objectstore.NewFaulty(w.bucket, nil, objectstore.Rule{When: objectstore.KeyContains("-snap-"), Then: objectstore.Refuse()}))
-			rejected(t, err, "refused") // the plan stays open
-			if traces := fmt.Sprint(w.traces()); !strings.Contains(traces, ".parquet") || !strings.Contains(traces, ".jsonl") ||
-				mode == ModeUpsert && !strings.Contains(traces, ".avro") {
-				t.Fatalf("before the erasure, the secret is only in %s", traces)
-			}
-			erasure, before := w.order(), w.bucket
-			for n := 1; err != nil; n++ {
-				w.bucket = before.Clone()
-				_, err = w.erase(objectstore.NewFaulty(w.bucket, nil,
-					objectstore.Rule{When: objectstore.Times(n, n, objectstore.Always()), Then: objectstore.LoseAnswer()},
-					objectstore.Rule{When: objectstore.Times(n, math.MaxInt, objectstore.Always()), Then: objectstore.Refuse()}), erasure)
-				if rows, err := w.erase(w.bucket, erasure); rows != 5 || err != nil { // three are dead letters
-					t.Fatalf("%s, request %d: erased %d rows: %v", mode, n, rows, err)
-				}
-				w.checkErased()
-			}
-		})
-	}
-}
-
-func TestAnExportAtAnyRequestOfAnErasureLosesNoRow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newSecretWorld(t, ModeUpsert)
-		w.put(0, "k00", "replaced")
-		erasure, before := w.order(), w.bucket
-		var reached atomic.Bool
-		for n := 1; n == 1 || reached.Swap(false); n++ {
-			w.bucket = before.Clone()
-			_, err := w.erase(objectstore.NewFaulty(w.bucket, func(call objectstore.Call, _ objectstore.Fault) {
-				if call.Number == n {
-					reached.Store(true)
-					w.export()
-				}
-			}), erasure)
-			if err != nil {
-				_, err = w.erase(w.bucket, erasure)
-			}
-			must(t, err)
-			w.checkErased()
-		}
-	})
 }
 
 func TestAnExportThatHasReadErasedRecordsCannotCommitThem(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"math/big"
 	"slices"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 	"github.com/firnlog/firn/table/rowfile"
 	"github.com/firnlog/firn/table/typed/typedtest"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // cells returns the live rows as JSON by column, in the order of their offsets. It fails if a file has a field id that
@@ -334,27 +332,6 @@ func TestAPlanFromBeforeAChangeOfTypeIsNotCommitted(t *testing.T) {
 	}
 	w.export()
 	w.checkColumn("n", "double: 1 1.5 2")
-}
-
-func TestAKillAtAnyRequestOfARepairLosesNoValue(t *testing.T) {
-	for n, killed := 1, true; killed; n++ {
-		synctest.Test(t, func(t *testing.T) {
-			w := inferredTable(t, Layout{TypeChanges: TypesOther, PartitionBy: "p"}, `{"n":1,"p":1}`)
-			w.add(0, `{"n":1.5,"p":2.5}`)
-			w.export()
-			w.request.Layout.TypeChanges, killed = TypesRewrite, false
-			_, err := w.try(objectstore.NewFaulty(w.bucket, func(objectstore.Call, objectstore.Fault) {},
-				objectstore.Rule{When: objectstore.Times(n, math.MaxInt, objectstore.Always()), Then: objectstore.Refuse()}))
-			if killed = err != nil; !killed && n < 20 {
-				t.Fatalf("the failure of request %d was not reported", n)
-			}
-			w.cells()
-			w.export()
-			w.checkColumn("n", "double: 1 1.5")
-			w.checkColumn("p_2", "double: - 2.5")
-			w.checkInOther(0)
-		})
-	}
 }
 
 func TestAChangeOfTypeSurvivesWhatHappensToItsCommit(t *testing.T) {

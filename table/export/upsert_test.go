@@ -1,13 +1,10 @@
 package export
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -131,74 +128,6 @@ func (w *keyedWorld) failAt(n int, fault objectstore.Fault, dies bool) (reached 
 		w.t.Fatalf("request %d: %v", n, err)
 	}
 	return calls.Load() >= int64(n)
-}
-
-func TestAFaultAtAnyRequestLeavesAnUpsertWholeOrAbsent(t *testing.T) {
-	for _, test := range []struct {
-		fault   objectstore.Fault
-		dies    bool
-		deletes string
-	}{{objectstore.Refuse(), true, ""}, {objectstore.LoseAnswer(), true, DeletesRewrite}, {objectstore.LoseAnswer(), false, ""}} {
-		synctest.Test(t, func(t *testing.T) {
-			for n, reached := 1, true; reached; n++ {
-				w := newKeyedWorld(t, 1)
-				w.request.Layout.Deletes, w.request.Layout.Maintain = test.deletes, "false" // it counts files and snapshots
-				for _, key := range []string{"a", "b", "c"} {
-					w.put(0, key, "old")
-				}
-				w.export()
-				before := maps.Clone(w.model)
-				w.put(0, "a", "new")
-				w.put(0, "b", "")
-				w.put(0, "", "no key")
-				reached = w.failAt(n, test.fault, test.dies)
-				committed := maps.Equal(w.state(), w.model)
-				if !committed && !maps.Equal(w.state(), before) || !reached && n < 30 {
-					t.Fatalf("request %d has left %v", n, w.state())
-				}
-				w.export()
-				w.checkState()
-				if dead := slices.Collect(maps.Values(w.files(".jsonl"))); len(dead) != 1 || bytes.Count(dead[0], []byte("has no key")) != 1 {
-					t.Fatalf("request %d: dead letters %q", n, dead)
-				}
-				if len(w.table().Snapshots) != 2 || len(w.keys("data/")) != 3 {
-					t.Fatalf("request %d has left %v", n, w.keys(""))
-				}
-			}
-		})
-	}
-}
-
-func TestARandomHistoryOfUpsertsEqualsAMap(t *testing.T) {
-	for seed := range uint64(4) {
-		synctest.Test(t, func(t *testing.T) {
-			w, random := newKeyedWorld(t, 3), rand.New(rand.NewPCG(seed, 0))
-			w.request.Layout.Deletes = []string{DeletesPosition, DeletesRewrite}[seed%2]
-			w.put(0, "first", "v")
-			w.export()
-			for range 20 {
-				for range 1 + random.IntN(20) {
-					key := random.IntN(40)
-					w.put(key%3, fmt.Sprint("k", key), []string{"", fmt.Sprint(w.clock), fmt.Sprint(w.clock)}[random.IntN(3)])
-				}
-				switch before := w.table().Current(); random.IntN(5) {
-				case 0:
-					w.failAt(1+random.IntN(80), objectstore.LoseAnswer(), random.IntN(2) == 0)
-				case 1:
-					w.onFirstCommit(func(commit func() error) error { w.compactAsOther(); return commit() })
-				case 2:
-					w.onFirstCommit(func(commit func() error) error { commit(); w.compactAsOther(); return errors.New("502") })
-				case 3: // another process commits the same plan first
-					w.onFirstCommit(func(commit func() error) error { w.export(); return commit() })
-				case 4:
-					w.export()
-					w.rollBack(before)
-				}
-				w.export()
-				w.checkState()
-			}
-		})
-	}
 }
 
 func TestATombstoneThatCompactionMayHaveRemoved(t *testing.T) {

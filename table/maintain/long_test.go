@@ -4,8 +4,12 @@ package maintain
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -55,6 +59,40 @@ func BenchmarkCommit(b *testing.B) {
 			for b.Loop() { // use -benchtime 50x
 				w.add(0, 1)
 				w.maintain()
+			}
+		})
+	}
+}
+
+func TestExpiryDeletesExactlyTheFilesThatNoSnapshotHas(t *testing.T) {
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			w, random, deleted := newWorld(t, nil), rand.New(rand.NewPCG(seed, 0)), 0
+			w.add(0, 2)
+			for range 50 {
+				snapshots, files := w.load().Snapshots, w.files()
+				some := snapshots[random.IntN(len(snapshots))]
+				switch n := random.IntN(10); {
+				case n == 0:
+					w.setRef(iceberg.Main, iceberg.Branch, some.ID)
+				case n == 1:
+					w.setRef("tag", iceberg.Tag, some.ID)
+				case n == 2:
+					w.setRef("branch", iceberg.Branch, some.ID)
+				case n <= 4:
+					w.cherryPick(some)
+				case n <= 7 && len(files) > 0:
+					w.deleteRows(files[random.IntN(len(files))], 0)
+				default:
+					w.add(0, 2)
+				}
+				time.Sleep(time.Duration(random.IntN(9)) * time.Hour)
+				w.check()
+				deleted += w.maintain().DeletedFiles
+				w.checkNoOrphans()
+			}
+			if deleted == 0 {
+				t.Errorf("seed %d deleted nothing", seed)
 			}
 		})
 	}

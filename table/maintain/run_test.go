@@ -3,7 +3,6 @@ package maintain
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -180,38 +179,4 @@ type foreign struct{ iceberg.Catalog }
 func (c foreign) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
 	commit.Updates[0].Snapshot.Summary["engine-name"] = "spark"
 	return c.Catalog.Commit(ctx, base, commit)
-}
-
-func TestExpiryDeletesExactlyTheFilesThatNoSnapshotHas(t *testing.T) {
-	for seed := range uint64(4) {
-		synctest.Test(t, func(t *testing.T) {
-			w, random, deleted := newWorld(t, nil), rand.New(rand.NewPCG(seed, 0)), 0
-			w.add(0, 2)
-			for range 50 {
-				snapshots, files := w.load().Snapshots, w.files()
-				some := snapshots[random.IntN(len(snapshots))]
-				switch n := random.IntN(10); {
-				case n == 0:
-					w.setRef(iceberg.Main, iceberg.Branch, some.ID)
-				case n == 1:
-					w.setRef("tag", iceberg.Tag, some.ID)
-				case n == 2:
-					w.setRef("branch", iceberg.Branch, some.ID)
-				case n <= 4:
-					w.cherryPick(some)
-				case n <= 7 && len(files) > 0:
-					w.deleteRows(files[random.IntN(len(files))], 0)
-				default:
-					w.add(0, 2)
-				}
-				time.Sleep(time.Duration(random.IntN(9)) * time.Hour)
-				w.check()
-				deleted += w.maintain().DeletedFiles
-				w.checkNoOrphans()
-			}
-			if deleted == 0 {
-				t.Errorf("seed %d deleted nothing", seed)
-			}
-		})
-	}
 }
