@@ -85,6 +85,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy, Packer: packer,
 		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b),
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
+		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) }, Checkpointed: h.checkpoints.Await,
 	})
 	return h, h.rewriter.Prepare()
 }

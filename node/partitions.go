@@ -198,22 +198,16 @@ func newPeers(b *base.Base, deps Dependencies) *peers.Client {
 func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *repack.Repacker) {
 	return newMerger(b, h, tiered), repack.New(repack.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta, Heavy: b.Heavy,
-		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered, Checkpointed: h.checkpoints.Await,
-		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) },
+		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered,
 	})
 }
 
 func newMerger(b *base.Base, h *history, tiered func() []merge.Partition) *merge.Merger {
 	return merge.New(merge.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta,
-		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered, Checkpointed: h.checkpoints.Await,
+		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered,
 		Interval: b.Config.Tier.TaskInterval,
-		MaxBytes: func() int64 {
-			if !h.proof.Shared(b.Meta.Image()) { // nothing is written to a bucket that the others do not see
-				return 0
-			}
-			return b.Live().Tier.MergeBytes
-		},
+		MaxBytes: func() int64 { return b.Live().Tier.MergeBytes },
 	})
 }
 

@@ -44,7 +44,6 @@ func runMerger(t testing.TB, options merge.Options, partition merge.Partition, r
 	defer stop()
 	options.Logger, options.BrokerID, options.Interval = slog.New(slog.DiscardHandler), testBroker, time.Millisecond
 	options.MaxBytes = func() int64 { return 64 << 20 }
-	options.Checkpointed = func(context.Context, kafka.TopicID) error { return nil }
 	options.Partitions = func() []merge.Partition {
 		if rounds--; rounds < 0 {
 			stop()

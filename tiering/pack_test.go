@@ -262,9 +262,8 @@ func (b *broker) repacker(partition *mergeable, step func(string) error) *repack
 	partition.config.RemotePack = true
 	r := repack.New(repack.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Bucket: b.bucket, Metadata: b.meta,
-		Manifests: b.tier.Manifests(), Rewriter: b.rewriter(step), Shared: func() bool { return true },
-		Partitions:   func() []merge.Partition { return []merge.Partition{partition} },
-		Checkpointed: func(context.Context, kafka.TopicID) error { return nil },
+		Manifests: b.tier.Manifests(), Rewriter: b.rewriter(step),
+		Partitions: func() []merge.Partition { return []merge.Partition{partition} },
 	})
 	go func() { _ = r.Run(b.t.Context()) }()
 	return r

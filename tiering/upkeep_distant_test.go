@@ -232,8 +232,8 @@ func (u *upkept) repack() time.Duration {
 	u.setPack("true")
 	r := repack.New(repack.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Bucket: u.bucket, Metadata: u.meta,
-		Manifests: u.tier.Manifests(), Rewriter: u.rewriter(nil), Shared: func() bool { return true },
-		Partitions: u.tiered, Checkpointed: func(context.Context, kafka.TopicID) error { return nil },
+		Manifests: u.tier.Manifests(), Rewriter: u.rewriter(nil),
+		Partitions: u.tiered,
 	})
 	must(u.t, r.Start(u.topic, 0))
 	defer u.runJob(r.Run)()
@@ -248,7 +248,6 @@ func (u *upkept) merge() time.Duration {
 	defer u.runJob(merge.New(merge.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Metadata: u.meta, Manifests: u.tier.Manifests(),
 		Rewriter: u.rewriter(nil), Partitions: u.tiered, Interval: time.Second, MaxBytes: func() int64 { return 64 << 20 },
-		Checkpointed: func(context.Context, kafka.TopicID) error { return nil },
 	}).Run)()
 	return u.until(func() bool { return u.segments() <= u.partitions*(2+u.objects/1024) }) - time.Second
 }

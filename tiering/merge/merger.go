@@ -46,10 +46,8 @@ type Options struct {
 	Manifests  *manifest.Manifests
 	Rewriter   *rewrite.Rewriter
 	Partitions func() []Partition
-	// Checkpointed returns once objects of a topic may become part of its logs, as for uploads.
-	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	MaxBytes     func() int64  // of the batches of a merged object; 0 merges nothing
-	Interval     time.Duration // between two looks for work
+	MaxBytes   func() int64  // of the batches of a merged object; 0 merges nothing
+	Interval   time.Duration // between two looks for work
 }
 
 const (
@@ -68,7 +66,7 @@ type Merger struct {
 	// Run changes the fields below only between rounds.
 
 	tasks   map[kafka.TopicIDPartition]*task
-	backlog *Backlog
+	backlog *rewrite.Backlog
 }
 
 // flow is the key of the requests of merges.
@@ -98,7 +96,7 @@ func (m *Merger) Run(ctx context.Context) error {
 		if retry.Sleep(ctx, m.options.Interval) != nil {
 			return nil
 		}
-		m.backlog = NewBacklog(m.options.Metadata)
+		m.backlog = rewrite.NewBacklog(m.options.Metadata.Garbage)
 		for due := m.due(); len(due) > 0; {
 			due = m.turns(ctx, due)
 		}
@@ -124,7 +122,7 @@ func (m *Merger) turns(ctx context.Context, due []*task) []*task {
 
 // due brings the tasks up to date, and lists those whose manifests have changed.
 func (m *Merger) due() (due []*task) {
-	img, maxBytes := m.options.Metadata.Image(), m.options.MaxBytes()
+	img, maxBytes := m.options.Metadata.Image(), m.maxBytes()
 	tasks := make(map[kafka.TopicIDPartition]*task, len(m.tasks))
 	for _, partition := range m.options.Partitions() {
 		l := limitsOf(partition.Config(), maxBytes)
@@ -176,7 +174,8 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	later := step{after: t.cursor}
 	cleaned, cleaning := t.partition.Cleaned()
-	if cleaning || !m.holds(t) {
+	topic, rewriter := t.partition.ID().ID, m.options.Rewriter
+	if rewriter.Admit(ctx, topic, rewrite.Checks{SharedBucket: true, Cleaning: cleaning}) != nil || !m.holds(t) {
 		return later, nil
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
@@ -194,16 +193,25 @@ func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 		t.checked = tree.Version
 		return next, nil
 	}
-	if full, err := m.backlog.Full(ctx); full || err != nil {
-		return later, err
+	err = rewriter.Admit(ctx, topic, rewrite.Checks{Backlog: m.backlog, Checkpoint: true})
+	if errors.Is(err, rewrite.ErrBacklog) {
+		return later, nil
 	}
-	return next, m.options.Checkpointed(ctx, t.partition.ID().ID)
+	return next, err
+}
+
+// maxBytes is 0 while the bucket is not shared, which also ends the merges in progress.
+func (m *Merger) maxBytes() int64 {
+	if !m.options.Rewriter.SharesBucket() {
+		return 0
+	}
+	return m.options.MaxBytes()
 }
 
 // holds reports whether a task still has the leader epoch and the limits of its partition.
 func (m *Merger) holds(t *task) bool {
 	known, found := m.options.Metadata.Image().PartitionByID(t.partition.ID())
-	return found && known.Epoch == t.epoch && limitsOf(t.partition.Config(), m.options.MaxBytes()) == t.limits
+	return found && known.Epoch == t.epoch && limitsOf(t.partition.Config(), m.maxBytes()) == t.limits
 }
 
 func (m *Merger) merge(ctx context.Context, t *task, run []command.Summary) error {

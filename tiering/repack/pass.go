@@ -32,7 +32,7 @@ const (
 type pass struct {
 	*Repacker
 	run     *run
-	backlog *merge.Backlog
+	backlog *rewrite.Backlog
 	room    *rewrite.Room
 }
 
@@ -153,17 +153,15 @@ func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason 
 	if err := CheckSettings(partition.Config()); err != nil {
 		return "", err
 	}
-	if !p.options.Shared() {
-		return "", errors.New("the other nodes do not see this broker's bucket: see `firn cluster health`")
+	_, cleaning := partition.Cleaned()
+	checks := rewrite.Checks{SharedBucket: true, Cleaning: cleaning, Backlog: p.backlog}
+	switch err = p.options.Rewriter.Admit(ctx, partition.ID().ID, checks); {
+	case errors.Is(err, rewrite.ErrCleaning):
+		return fmt.Sprintf("%v %s", err, partition.TopicPartition()), nil
+	case errors.Is(err, rewrite.ErrBacklog):
+		return err.Error(), nil
 	}
-	if _, cleaning := partition.Cleaned(); cleaning {
-		return "the log cleaner is compacting " + partition.TopicPartition().String(), nil
-	}
-	full, err := p.backlog.Full(ctx)
-	if full {
-		reason = "too many objects are pending deletion: see `firn tier gc`"
-	}
-	return reason, err
+	return "", err
 }
 
 // hindered reports whether await would wait or fail.
@@ -268,5 +266,5 @@ func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	if len(plain.entries) == 0 {
 		return plain, nil
 	}
-	return plain, p.options.Checkpointed(ctx, tp.ID)
+	return plain, p.options.Rewriter.Admit(ctx, tp.ID, rewrite.Checks{Checkpoint: true})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/merge"
@@ -29,10 +30,6 @@ type Options struct {
 	Rewriter   *rewrite.Rewriter
 	Heavy      *heavy.Budget // paces the compression of samples; it may be nil
 	Partitions func() []merge.Partition
-	// Checkpointed returns once objects of a topic may become part of its logs, as for uploads.
-	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	// Shared reports whether the other nodes see the same bucket. Nothing is written to one that they do not see.
-	Shared func() bool
 }
 
 // Progress is the state of a broker's current or last run.
@@ -105,10 +102,7 @@ func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
 	}
 	r.rate.SetRate(float64(bytesPerSecond))
 	r.bytesPerSecond.Store(bytesPerSecond)
-	select {
-	case r.wake <- struct{}{}:
-	default: // Run has not looked yet
-	}
+	retry.Wake(r.wake)
 	return nil
 }
 
@@ -146,7 +140,8 @@ func (r *Repacker) Run(ctx context.Context) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		if next := r.take(cancel); next != nil {
-			p := &pass{Repacker: r, run: next, backlog: merge.NewBacklog(r.options.Metadata), room: rewrite.NewRoom(1)}
+			backlog := rewrite.NewBacklog(r.options.Metadata.Garbage)
+			p := &pass{Repacker: r, run: next, backlog: backlog, room: rewrite.NewRoom(1)}
 			p.packTopic(running)
 		}
 		cancel()

@@ -53,6 +53,10 @@ type Options struct {
 	LeaveBytes  int64
 	Deadline    time.Duration // for which an upload may make no progress, or not be renewed
 	Reservation time.Duration // of an upload id; longer than Deadline
+	// Shared reports whether the other nodes see the same bucket. If it is nil, they do.
+	Shared func() bool
+	// Checkpointed returns once objects of a topic may become part of its logs. It may be nil.
+	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 }
 
 // Rewriter makes Logs. Its methods may be called concurrently.
