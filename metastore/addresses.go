@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/peer"
@@ -61,20 +62,20 @@ func (l *locator) run() {
 	}
 	var searched []image.Voter
 	var last time.Time
-	pause, settled := locateInterval, true
+	backoff, settled := retry.Backoff{Min: locateInterval, Max: maxLocateInterval}, true
 	for {
 		voters := s.Latest().Voters
 		if !slices.Equal(voters, searched) || s.leader() == kafka.NoBroker {
-			pause = locateInterval
+			backoff.Reset()
 		}
-		if time.Since(last) >= pause && (l.suspected.Swap(false) || !settled || !slices.Equal(voters, searched)) {
-			pause = min(2*pause, maxLocateInterval)
+		if time.Since(last) >= backoff.Peek() && (l.suspected.Swap(false) || !settled || !slices.Equal(voters, searched)) {
+			backoff.Next()
 			if settled = l.locate(s.running, voters); !settled {
 				l.storeOwn(voters)
 			}
 			searched, last = voters, time.Now()
 		} else if settled && time.Since(last) > 2*maxLocateInterval {
-			pause = locateInterval
+			backoff.Reset()
 		}
 		select {
 		case <-time.After(locateInterval):

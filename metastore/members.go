@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -88,10 +89,7 @@ func (m *members) report(from peer.Identity, message reportMessage) account {
 	}
 	m.reports[from.Directory] = next
 	m.mu.Unlock()
-	select {
-	case m.reported <- struct{}{}:
-	default:
-	}
+	retry.Wake(m.reported)
 	said := account{elapsedMs: m.store.ElapsedMs(), unreachable: m.store.addressOf(from.Node) == ""}
 	if from.Node == m.store.options.NodeID {
 		said.rejection = fmt.Sprintf("node %d is the leader: two nodes have the same node.id", from.Node)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/stall"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/peer"
@@ -61,10 +62,7 @@ func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 		} else {
 			s.options.Logger.Info("resumed this node's participation in the metadata quorum")
 		}
-		select {
-		case s.suspension <- struct{}{}:
-		default: // follow has not seen the last change yet, and will find the present state
-		}
+		retry.Wake(s.suspension)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -76,10 +77,7 @@ func (w *watchers) addPrompt(tell func(*image.Image, image.Delta)) {
 }
 
 func (w *watchers) wake() {
-	select {
-	case w.work <- struct{}{}:
-	default: // run has not seen the last one yet and will find both
-	}
+	retry.Wake(w.work)
 }
 
 // publish makes an update the latest image and queues it for the watchers.

@@ -69,10 +69,7 @@ func (d *directories) assign(ctx context.Context, tp kafka.TopicIDPartition, dir
 
 // failed says that a log directory has failed.
 func (d *directories) failed() {
-	select {
-	case d.failure <- struct{}{}:
-	default: // it will be seen together with the one before
-	}
+	retry.Wake(d.failure)
 }
 
 // evacuationInterval is how often a broker without log directories looks for replicas that others can take by now.

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // ErrUnknown says that what a log holds is not known yet. It is the way of things for a moment after a start, so nobody
@@ -71,10 +72,7 @@ func (e *Enforcer) Wake(tp kafka.TopicPartition) {
 	e.mu.Lock()
 	e.due[tp] = struct{}{}
 	e.mu.Unlock()
-	select {
-	case e.woken <- struct{}{}:
-	default:
-	}
+	retry.Wake(e.woken)
 }
 
 func (e *Enforcer) takeDue() []kafka.TopicPartition {

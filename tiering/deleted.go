@@ -71,10 +71,7 @@ func (m *Manager) finishDeleted(ctx context.Context) {
 }
 
 func (m *Manager) wakeParked() {
-	select {
-	case m.parkedChanged <- struct{}{}:
-	default: // it will look anyway
-	}
+	retry.Wake(m.parkedChanged)
 }
 
 func (u *lastUploads) look(ctx context.Context) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/fetch"
@@ -258,16 +259,10 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 		m.collector.Wake()
 	}
 	if delta.AttachmentsChanged {
-		select {
-		case m.sweepNow <- struct{}{}:
-		default:
-		}
+		retry.Wake(m.sweepNow)
 	}
 	if !changed {
 		return
 	}
-	select {
-	case m.changed <- struct{}{}:
-	default: // Run has not looked yet and will find this, too
-	}
+	retry.Wake(m.changed)
 }

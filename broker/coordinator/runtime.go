@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Options are what a Runtime is made of.
@@ -147,10 +148,7 @@ func (r *Runtime) Leave(partition int32) {
 func (r *Runtime) begin(shard *Shard) *Shard {
 	r.last[shard.partition] = shard
 	r.start = append(r.start, shard)
-	select {
-	case r.work <- struct{}{}:
-	default: // Run will see it together with the one before
-	}
+	retry.Wake(r.work)
 	return shard
 }
 

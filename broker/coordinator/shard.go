@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // Shard is one journal of which this broker has a replica, with its view. Where the broker leads the journal, in one
@@ -232,10 +233,7 @@ func (s *Shard) setLost(status int32) {
 func (s *Shard) resign() { s.resigned.Do(func() { close(s.gone) }) }
 
 func (s *Shard) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default: // it has not begun to look since the last time
-	}
+	retry.Wake(s.wake)
 }
 
 // takeWaiters takes those that wait for an offset at or below applied.

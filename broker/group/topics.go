@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // TopicsDeleted says that topics are gone or have come back: what groups have committed to them is removed, or
@@ -32,10 +33,7 @@ func (c *Coordinator) sweepLater(shards ...*coordinator.Shard) {
 		}
 	}
 	c.sweeping.Store(len(c.unswept) > 0 || c.sweeping.Load())
-	select {
-	case c.sweep <- struct{}{}:
-	default: // Run has not taken them since the last time
-	}
+	retry.Wake(c.sweep)
 }
 
 func (c *Coordinator) takeUnswept() []*coordinator.Shard {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // connection serves one client. Its reader takes frames and runs handlers; answers that are ready while none is owed
@@ -311,10 +312,7 @@ func (c *connection) charge(reply *pendingReply, taken int64) {
 		reply.bytes, reply.heavy = size, reply.Response.HeavyBytesInMemory()
 		c.server.heavyAnswers.Add(reply.heavy)
 		c.held.Add(size)
-		select {
-		case c.holds <- struct{}{}:
-		default: // the writer was told, or there is none
-		}
+		retry.Wake(c.holds)
 	}
 	c.server.answers.Adjust(reply.bytes - reply.heavy - taken)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -119,10 +120,7 @@ func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
 	conn := newConnection(to)
 	c.connections[broker] = conn
 	c.start = append(c.start, conn)
-	select {
-	case c.work <- struct{}{}:
-	default: // Run will see it together with the one before
-	}
+	retry.Wake(c.work)
 	return conn, nil
 }
 

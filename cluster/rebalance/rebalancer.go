@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -67,10 +68,7 @@ func (r *Rebalancer) Apply(_ *image.Image, delta image.Delta) {
 	ofBroker := func(changed image.ConfigResource) bool { return !changed.Topic }
 	if delta.Reset || delta.ControllerChanged || len(delta.BrokersChanged) > 0 ||
 		slices.ContainsFunc(delta.ConfigsChanged, ofBroker) {
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
+		retry.Wake(r.wake)
 	}
 }
 

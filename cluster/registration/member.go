@@ -92,32 +92,25 @@ func (m *Member) CarriedOut() uint64 {
 }
 
 // Changed has the broker registered again, as it is by then.
-func (m *Member) Changed() { raise(m.again) }
-
-func raise(signal chan struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
-	}
-}
+func (m *Member) Changed() { retry.Wake(m.again) }
 
 // Apply follows what the metadata says of the broker.
 func (m *Member) Apply(img *image.Image, delta image.Delta) {
 	m.applied.Store(img.Index)
 	if calls(img, &delta, m.options.NodeID) {
 		m.witness.Store(true)
-		raise(m.wake)
+		retry.Wake(m.wake)
 	}
 	if delta.Reset || delta.ControllerChanged || delta.FeaturesChanged || len(delta.BrokersChanged) > 0 ||
 		delta.VotersChanged || awaited(img, &delta, m.options.NodeID) {
-		raise(m.wake)
+		retry.Wake(m.wake)
 	}
 }
 
 // FollowController watches the latest metadata: a new controller needs heartbeats even while Apply is held up.
 func (m *Member) FollowController(_ *image.Image, delta image.Delta) {
 	if delta.ControllerChanged {
-		raise(m.wake)
+		retry.Wake(m.wake)
 	}
 }
 

@@ -44,7 +44,7 @@ func (r *Registrar) Probe(ctx context.Context) error {
 		r.contacts = contacts
 		r.mu.Unlock()
 		if changed {
-			raise(r.look)
+			retry.Wake(r.look)
 		}
 		var next <-chan time.Time
 		if len(contacts) > 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -111,18 +112,18 @@ func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
 	if img.Controller == r.options.NodeID && !img.Alone() {
 		if more := unsettledBy(img, &delta); !more.none() {
 			r.unsettle(more)
-			raise(r.look)
+			retry.Wake(r.look)
 		}
 	}
 	if len(delta.BrokersChanged) > 0 {
-		raise(r.recheck)
+		retry.Wake(r.recheck)
 	}
 	if !delta.Reset && !delta.ControllerChanged {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	raise(r.recheck)
+	retry.Wake(r.recheck)
 	if img.Controller == r.leader {
 		return
 	}
@@ -130,7 +131,7 @@ func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
 		r.predecessor = r.leader
 	}
 	r.leader = img.Controller
-	raise(r.wake)
+	retry.Wake(r.wake)
 }
 
 // retryPause is the pause after a decision that was not committed, so that a quorum in trouble is not pressed.

@@ -141,7 +141,7 @@ func (s *Service) Read(ctx context.Context, query func(*registry.State) error) e
 			return err
 		}
 	}
-	if err := persist(ctx, s.confirm); err != nil {
+	if err := retryRequest(ctx, s.confirm); err != nil {
 		return err
 	}
 	state, err := s.current(ctx)
@@ -161,29 +161,29 @@ func (s *Service) confirm(ctx context.Context) error {
 
 func (s *Service) current(ctx context.Context) (*registry.State, error) {
 	var at position
-	err := persist(ctx, func(ctx context.Context) (err error) {
+	err := retryRequest(ctx, func(ctx context.Context) (err error) {
 		at, err = s.catchUp(ctx)
 		return err
 	})
 	return at.state, err
 }
 
-// persist repeats an attempt until it succeeds, returns a *registry.Error, or runs out of time.
-func persist(ctx context.Context, attempt func(context.Context) error) error {
+// retryRequest repeats an attempt until it succeeds, returns a *registry.Error, or runs out of time.
+func retryRequest(ctx context.Context, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 	var cause error
-	for {
+	return retry.Do(ctx, retry.Policy{
+		Backoff:   retry.Backoff{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond},
+		Retriable: func(err error) bool { return !errors.As(err, new(*registry.Error)) },
+		Interrupted: func(context.Context) error {
+			return registry.Errorf(registry.StoreError, "The schema registry is unavailable: %v", cause)
+		},
+	}, func() error {
 		err := attempt(ctx)
-		if err == nil || errors.As(err, new(*registry.Error)) {
-			return err
-		}
 		if cause == nil || ctx.Err() == nil { // an earlier error says more than the deadline does
 			cause = err
 		}
-		if retry.Sleep(ctx, backoff.Next()) != nil {
-			return registry.Errorf(registry.StoreError, "The schema registry is unavailable: %v", cause)
-		}
-	}
+		return err
+	})
 }

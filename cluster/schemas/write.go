@@ -25,7 +25,7 @@ type changeResponse struct {
 
 // Write has the leader of _schemas decide a change, and returns once it is committed.
 func (s *Service) Write(ctx context.Context, change registry.Change) (result registry.Result, err error) {
-	err = persist(ctx, func(ctx context.Context) error {
+	err = retryRequest(ctx, func(ctx context.Context) error {
 		at, err := s.catchUp(ctx)
 		if err != nil {
 			return err

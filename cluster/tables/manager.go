@@ -111,10 +111,7 @@ func (m *Manager) assign(img *image.Image) {
 			m.withdraw(t, errNoTable)
 		}
 	}
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	retry.Wake(m.changed)
 }
 
 // withdraw cancels the job of a task, if it has one. The caller holds the lock.

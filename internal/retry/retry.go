@@ -1,4 +1,4 @@
-// Package retry provides the waits between attempts: a sleep that a context can interrupt, and exponential backoff.
+// Package retry provides a retry loop, exponential backoff, and a sleep that a context or a signal can interrupt.
 // Callers decide which errors are retriable and when to give up.
 package retry
 
@@ -40,9 +40,12 @@ type Backoff struct {
 
 // Next returns the delay before the next attempt.
 func (b *Backoff) Next() time.Duration {
-	b.last = min(max(2*b.last, b.Min), b.Max)
+	b.last = b.Peek()
 	return b.last
 }
+
+// Peek returns what Next will return.
+func (b *Backoff) Peek() time.Duration { return min(max(2*b.last, b.Min), b.Max) }
 
 // Reset makes the next delay Min again.
 func (b *Backoff) Reset() { b.last = 0 }

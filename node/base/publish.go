@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -34,10 +35,7 @@ func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
 		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 ||
 			slices.Contains(delta.ConfigsChanged, image.ConfigResource{Name: strconv.Itoa(int(m.Config.NodeID))}) {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			retry.Wake(changed)
 		}
 	})
 	first, cancel := context.WithTimeout(ctx, firstPublishTimeout)

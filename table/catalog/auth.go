@@ -18,6 +18,8 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // renewBefore is how long before its expiry a token is renewed, or a fifth of its lifetime if that is shorter.
@@ -68,7 +70,7 @@ func (t *tokens) get(ctx context.Context) (string, error) {
 		Token   string      `json:"access_token"`
 		Seconds json.Number `json:"expires_in"`
 	}
-	err := repeat(ctx, func() error { return t.request(ctx, &response) })
+	err := retry.Do(ctx, while(isTemporary), func() error { return t.request(ctx, &response) })
 	if err == nil && response.Token == "" {
 		err = errors.New("the response has no access_token")
 	}

@@ -117,7 +117,7 @@ func newClient(ctx context.Context, c config) (*client, error) {
 
 // get sends a GET request, and repeats it after temporary failures.
 func (c *client) get(ctx context.Context, path string, into any) error {
-	return repeat(ctx, func() error { return c.call(ctx, http.MethodGet, path, nil, into) })
+	return retry.Do(ctx, while(isTemporary), func() error { return c.call(ctx, http.MethodGet, path, nil, into) })
 }
 
 // post sends a POST request. It repeats it only after 401, which means that nothing was done.
@@ -140,17 +140,11 @@ func isTemporary(err error) bool {
 		isThrottled(err) || statusOf(err) == http.StatusRequestTimeout
 }
 
-func repeat(ctx context.Context, attempt func() error) error {
-	return repeatIf(ctx, isTemporary, attempt)
-}
-
-func repeatIf(ctx context.Context, temporary func(error) bool, attempt func() error) error {
-	backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
-	for n := 1; ; n++ {
-		err := attempt()
-		if !temporary(err) || n == readAttempts || retry.Sleep(ctx, max(backoff.Next(), retryAfter(err))) != nil {
-			return err
-		}
+// while repeats a request as long as it fails in a certain way.
+func while(retriable func(error) bool) retry.Policy {
+	return retry.Policy{
+		Backoff: retry.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}, Limit: retry.Attempts(readAttempts),
+		Retriable: retriable, MinDelay: retryAfter,
 	}
 }
 

@@ -160,7 +160,9 @@ func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceb
 	var response tableResponse
 	// A repeated creation does no harm: at most one succeeds.
 	err = r.withCredentials(func(c *client) error {
-		return repeat(ctx, func() error { return c.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response) })
+		return retry.Do(ctx, while(isTemporary), func() error {
+			return c.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response)
+		})
 	})
 	if statusOf(err) == http.StatusBadRequest && r.to == nil {
 		return nil, fmt.Errorf("%w; if the catalog needs a location, pass --to", err)
@@ -183,7 +185,7 @@ func (r *rest) ensureNamespace(ctx context.Context, levels []string) error {
 			return err
 		}
 	}
-	err = repeat(ctx, func() error {
+	err = retry.Do(ctx, while(isTemporary), func() error {
 		return r.client.post(ctx, r.root+"/namespaces", map[string]any{"namespace": levels, "properties": config{}}, nil)
 	})
 	if statusOf(err) == http.StatusConflict {
@@ -200,7 +202,7 @@ func (r *rest) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.C
 	}{map[string]any{"namespace": r.namespace, "name": r.name}, commit}
 	var response tableResponse
 	// A throttled commit was not applied. After any other failure, the caller must load the table first.
-	err := repeatIf(ctx, isThrottled, func() error { return r.client.post(ctx, r.tablePath(), request, &response) })
+	err := retry.Do(ctx, while(isThrottled), func() error { return r.client.post(ctx, r.tablePath(), request, &response) })
 	switch {
 	case statusOf(err) == http.StatusConflict:
 		return nil, fmt.Errorf("%w: %w", iceberg.ErrConflict, err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +23,7 @@ var _ export.Lineage = (*Brokers)(nil)
 
 // LeaderEpochs implements export.Lineage.
 func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
-	err = persist(ctx, func() error {
+	err = retry.Do(ctx, acrossElection(), func() error {
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}
 		brokerinfo.Ask(&request.UnknownTags)
@@ -58,7 +57,7 @@ func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[i
 		return leaders, nil
 	}
 	epochs := map[int32]int32{}
-	err := persist(ctx, func() error {
+	err := retry.Do(ctx, acrossElection(), func() error {
 		ends, err := b.logEnds(ctx, leaders)
 		for partition, end := range ends {
 			if end.Epoch >= 0 {
@@ -107,7 +106,7 @@ func (b *Brokers) EpochEnds(ctx context.Context, asked map[int32]int32) (ends ma
 	if b.attached {
 		ask = b.sourceEpochEnds
 	}
-	err = persist(ctx, func() (err error) {
+	err = retry.Do(ctx, acrossElection(), func() (err error) {
 		ends, err = ask(ctx, asked)
 		return err
 	})
@@ -145,7 +144,7 @@ func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (m
 // KeptStart implements export.Lineage. It addresses the leader itself, because the client would drop the tagged field.
 func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, err error) {
 	const earliest = -2
-	err = persist(ctx, func() error {
+	err = retry.Do(ctx, acrossElection(), func() error {
 		leader, err := b.leader(ctx, partition, fetchPause)
 		if err != nil {
 			return err
@@ -169,14 +168,10 @@ func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, 
 	return start, nil
 }
 
-// persist repeats a request for as long as a change of leader may take.
-func persist(ctx context.Context, request func() error) error {
-	for started := time.Now(); ; {
-		if err := request(); err == nil || isFinal(err) || time.Since(started) > fetchPatience {
-			return err
-		}
-		if retry.Sleep(ctx, fetchPause) != nil {
-			return context.Cause(ctx)
-		}
+// acrossElection repeats a request for as long as a change of leader may take.
+func acrossElection() retry.Policy {
+	return retry.Policy{
+		Backoff: retry.Backoff{Min: fetchPause, Max: fetchPause}, Limit: retry.SinceStart(fetchPatience),
+		Retriable: func(err error) bool { return !isFinal(err) }, Interrupted: context.Cause,
 	}
 }

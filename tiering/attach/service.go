@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -55,10 +56,7 @@ func New(options Options, server rpc.Server) *Service {
 func (s *Service) Apply(img *image.Image, delta image.Delta) {
 	placement := delta.ControllerChanged || len(delta.BrokersChanged)+len(delta.ConfigsChanged) > 0
 	if delta.Reset || delta.AttachmentsChanged || placement && len(img.Attachments()) > 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		retry.Wake(s.wake)
 	}
 }
 

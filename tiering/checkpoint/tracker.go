@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -243,10 +244,7 @@ func (t *tracker) isOrdered(above uint64) bool {
 
 // nudge has the writer look at once.
 func (t *tracker) nudge() {
-	select {
-	case t.wake <- struct{}{}:
-	default: // it will look anyway
-	}
+	retry.Wake(t.wake)
 }
 
 // stop says that there will be no further checkpoints until cover says otherwise.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -79,7 +80,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 	img, topic, err := r.erasable(ctx, request.Topic)
 	var ends []image.ErasedPartition
 	if err == nil {
-		err = persist(ctx, func() (err error) { ends, err = r.highWatermarks(ctx, topic.ID); return err })
+		err = retry.Do(ctx, untilFinal(), func() (err error) { ends, err = r.highWatermarks(ctx, topic.ID); return err })
 	}
 	if err != nil {
 		return Estimate{}, err
@@ -95,7 +96,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 		t := &target{list: request.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
 		group.Go(func() (err error) {
 			for t.covered.Next < t.covered.End && err == nil {
-				err = persist(ctx, func() error { return c.step(ctx, topic.ID, t) })
+				err = retry.Do(ctx, untilFinal(), func() error { return c.step(ctx, topic.ID, t) })
 			}
 			return err
 		})

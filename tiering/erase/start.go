@@ -57,14 +57,15 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 		return Status{}, fmt.Errorf("erasure %s is not known here yet: %w", order.ID.Hex(), kafka.RequestTimedOut)
 	}
 	r.options.Logger.Info("started erasure", "erasure", e.ID.Hex(), "topic", e.Topic, "entries", e.Entries)
-	_ = persist(ctx, func() error { return r.checkpointed(e.StageIndex, 1) }) // otherwise the status reports it
+	// The status reports a checkpoint that takes longer.
+	_ = retry.Do(ctx, untilFinal(), func() error { return r.checkpointed(e.StageIndex, 1) })
 	return Describe(img, e), nil
 }
 
 // store proposes an order. If that has certainly failed, it deletes the key list.
 func (r *Eraser) store(ctx context.Context, order image.Erasure) error {
 	unknown := false
-	err := persist(ctx, func() (err error) {
+	err := retry.Do(ctx, untilFinal(), func() (err error) {
 		if order.Partitions, err = r.highWatermarks(ctx, order.TopicID); err != nil {
 			return err
 		}
@@ -86,15 +87,12 @@ func isFinal(err error) bool {
 	return err == nil || errors.Is(err, kafka.PolicyViolation) || errors.Is(err, kafka.UnknownTopicID) || isDamage(err)
 }
 
-// persist repeats a call for up to retryFor.
-func persist(ctx context.Context, call func() error) error {
-	backoff, err := retry.Backoff{Min: minRetry / 4, Max: time.Second}, call()
-	for until := time.Now().Add(retryFor); !isFinal(err) && time.Now().Before(until); err = call() {
-		if retry.Sleep(ctx, backoff.Next()) != nil {
-			break
-		}
+// untilFinal repeats a call for up to retryFor.
+func untilFinal() retry.Policy {
+	return retry.Policy{
+		Backoff: retry.Backoff{Min: minRetry / 4, Max: time.Second}, Limit: retry.SinceFailure(retryFor),
+		Retriable: func(err error) bool { return !isFinal(err) },
 	}
-	return err
 }
 
 // erasable finds a topic, and checks that its records can be erased.

@@ -121,10 +121,7 @@ func New(options Options) *Collector {
 
 // Wake has the collector look again: something has become garbage.
 func (c *Collector) Wake() {
-	select {
-	case c.wake <- struct{}{}:
-	default: // it will look anyway
-	}
+	retry.Wake(c.wake)
 }
 
 // The first wait after a failed round, and the longest.

@@ -66,10 +66,7 @@ func (t *Task) Change(settings Settings) {
 
 // Wake has the task look for work now.
 func (t *Task) Wake() {
-	select {
-	case t.wake <- struct{}{}:
-	default: // it will look anyway
-	}
+	retry.Wake(t.wake)
 }
 
 // Advanced tells the task that the high watermark has moved. It costs next to nothing unless the task waits for that.

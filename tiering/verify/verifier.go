@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -210,10 +211,7 @@ func (v *Verifier) interrupt() {
 	if v.stop != nil {
 		v.stop()
 	}
-	select {
-	case v.wake <- struct{}{}:
-	default: // it will look anyway
-	}
+	retry.Wake(v.wake)
 }
 
 // Progress tells how far the verification under way is, or how the last one went.

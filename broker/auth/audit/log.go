@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -153,10 +155,7 @@ func (l *Log) note(e event, describe func(texts [3]string) []any) {
 func (l *Log) current() *window {
 	if l.window == nil {
 		l.window = &window{seen: map[event]*repeats{}, byClient: map[event]int{}}
-		select {
-		case l.begun <- struct{}{}:
-		default: // Run has ended
-		}
+		retry.Wake(l.begun)
 	}
 	return l.window
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -108,34 +109,29 @@ func (k *keySet) ask(id string) <-chan struct{} {
 	}
 	if k.awaited == nil && time.Since(k.asked) >= extraFetchEvery {
 		k.awaited, k.asked = make(chan struct{}), time.Now()
-		select {
-		case k.wanted <- struct{}{}:
-		default: // it has been asked
-		}
+		retry.Wake(k.wanted)
 	}
 	return k.awaited
 }
 
 // run fetches the keys at once, and again and again until ctx ends.
 func (k *keySet) run(ctx context.Context) {
-	var backoff time.Duration // 0 after a success
+	var pause time.Duration // 0 after a success
+	var backoff retry.Backoff
 	for ctx.Err() == nil {
 		switch err := k.refresh(ctx); {
-		case err == nil && backoff > 0:
+		case err == nil && pause > 0:
 			k.logger.Info("fetched the token issuer's keys after earlier failures")
-			backoff = 0
-		case err != nil && backoff == 0 && ctx.Err() == nil:
+			pause = 0
+		case err != nil && pause == 0 && ctx.Err() == nil:
 			k.logger.Warn("failed to fetch the token issuer's keys; keeping the cached keys",
 				"url", withoutCredentials(*k.config.KeySet), "err", err)
-			backoff = k.config.Backoff
-		default:
-			backoff = min(2*backoff, k.config.MaxBackoff)
+			pause = k.config.Backoff // even if it is above the maximum
+			backoff = retry.Backoff{Min: 2 * pause, Max: k.config.MaxBackoff}
+		case pause > 0:
+			pause = backoff.Next()
 		}
-		select {
-		case <-time.After(cmp.Or(backoff, k.config.Refresh)):
-		case <-k.wanted:
-		case <-ctx.Done():
-		}
+		_ = retry.SleepUntil(ctx, cmp.Or(pause, k.config.Refresh), k.wanted) // its error ends the loop
 	}
 }
 

@@ -267,20 +267,14 @@ func (p *producer) wait(doing string, do func() error) error {
 // ask is wait for a request that may be repeated.
 func (p *producer) ask(doing string, do func() error) error {
 	return p.wait(doing, func() error {
-		return persist(p.client.Ctx, p.timeout, func() error { return p.client.PastFailOver(do) })
+		return retry.Do(p.client.Ctx, untilReady(p.timeout), func() error { return p.client.PastFailOver(do) })
 	})
 }
 
-// persist repeats a request while the cluster answers that it is not ready.
-func persist(ctx context.Context, patience time.Duration, do func() error) error {
-	began, backoff := time.Now(), retry.Backoff{Min: firstPause, Max: longestPause}
-	for {
-		err := do()
-		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) || time.Since(began) > patience {
-			return err
-		}
-		if retry.Sleep(ctx, backoff.Next()) != nil {
-			return err
-		}
+// untilReady repeats a request while the cluster responds that it is not ready.
+func untilReady(timeout time.Duration) retry.Policy {
+	return retry.Policy{
+		Backoff: retry.Backoff{Min: firstPause, Max: longestPause}, Limit: retry.SinceStart(timeout),
+		Retriable: func(err error) bool { return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions) },
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -57,7 +58,7 @@ func (j *job) prepareTopic(ctx context.Context, found survey) error {
 		if err := j.createTopic(client, found); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
-		err = persist(client.Ctx, j.sending.Timeout, func() error { return j.describeTopic(client) })
+		err = retry.Do(client.Ctx, untilReady(j.sending.Timeout), func() error { return j.describeTopic(client) })
 	}
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/latency"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // A tracked value begins with the run and the number of its record, in place of what was there, in JSON as events are:
@@ -112,10 +113,7 @@ func (l *ledger) take(fetches kgo.Fetches, now time.Time) {
 	if !ours {
 		return
 	}
-	select {
-	case l.arrived <- struct{}{}:
-	default:
-	}
+	retry.Wake(l.arrived)
 }
 
 // complete reports whether all that was acknowledged has been received.
