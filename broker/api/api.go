@@ -131,6 +131,7 @@ type Handlers struct {
 	waitingBytes atomic.Int64 // of the requests that wait for memory
 
 	failureLog limit.Log
+	addressLog limit.Log
 }
 
 // New makes the handlers of one broker.
@@ -138,6 +139,7 @@ func New(options Options) *Handlers {
 	h := &Handlers{
 		options: options, sessions: newSessionCache(options.FetchSessionSlots), joiner: options.Joiner,
 		failureLog: limit.Log{Lines: 1, Interval: failureEvery}, rights: rights(),
+		addressLog: limit.Log{Lines: addressHintLines, Interval: addressHintInterval},
 	}
 	if options.Memory != nil {
 		h.sessions.memory = options.Memory.FetchSessions

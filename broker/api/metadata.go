@@ -26,6 +26,7 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 		return now(req, rejectedMetadata(request))
 	}
 	c, conn, failed := h.caller(req), req.Conn, map[string]int16{}
+	h.warnOfUnreachableAddress(conn)
 	missing := h.missingTopics(c, request, failed)
 	if len(missing.Topics) == 0 && conn.Queued != nil && conn.Queued() {
 		// A Produce request ahead of this one may be waiting for the very failover that the client asks about.
