@@ -14,7 +14,8 @@ import (
 )
 
 // MarkerName is a file in the metadata directory of a node whose listeners have come from the conventions of Kafka's
-// images since its first start. A node with data and without it ignores them, so that an upgrade opens no port.
+// images, or from the defaults of firn's, since its first start. A node with data and without it ignores them, so that
+// an upgrade opens no port.
 const MarkerName = "kafka-image-conventions"
 
 // NeedsMarker reports whether the node must create MarkerName before it stores anything.
@@ -52,6 +53,7 @@ func hasData(cfg *Config) bool {
 // followScripts sets what the start scripts of Kafka's images derive from their variables. What a source sets stays.
 func (r *reader) followScripts(cfg *Config) {
 	r.deriveListeners(cfg)
+	r.openImagePorts(cfg)
 	secured := r.securedListeners()
 	if slices.ContainsFunc(secured, func(l Listener) bool { return l.TLS }) {
 		r.secretStore("KEYSTORE", "ssl.keystore.key", "KEYSTORE", "KEY")
