@@ -12,7 +12,7 @@ RUN CGO_ENABLED=0 go build -trimpath \
  && mkdir -p /image/var/lib/firn /image/var/lib/kafka/data /image/bitnami/kafka/data \
  /image/tmp/kraft-combined-logs /image/tmp/kafka-logs
 
-FROM scratch
+FROM scratch AS minimal
 # Certificates of the stores that are reached over TLS.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /image/firn /firn
@@ -29,3 +29,15 @@ VOLUME ["/var/lib/firn"]
 HEALTHCHECK --interval=5s --timeout=5s --start-period=1m CMD ["/firn", "healthcheck"]
 ENTRYPOINT ["/firn"]
 CMD ["serve"]
+
+FROM build AS shell
+RUN bash packaging/testcontainers/assemble.sh /shell
+
+# With a shell and Kafka's start scripts: docker build --target testcontainers -t firn-testcontainers:7.6.0 .
+FROM minimal AS testcontainers
+COPY --from=shell /shell /
+ENTRYPOINT []
+CMD ["/firn", "serve"]
+
+# The last stage is the default target.
+FROM minimal

@@ -1,11 +1,9 @@
-# firn with an S3 store, Prometheus and Grafana with a dashboard: docker compose up
+# firn with MinIO, both built from source: docker compose up
 #
 #   Kafka       127.0.0.1:9092 on this machine, firn:9092 in containers of this network (docker run --network firn)
 #   firn        http://127.0.0.1:9644/metrics
 #   registry    http://127.0.0.1:8081 on this machine, http://firn:8081 in containers
 #   store       http://127.0.0.1:9000, MinIO's console on http://127.0.0.1:9001
-#   Prometheus  http://127.0.0.1:9090
-#   Grafana     http://127.0.0.1:3000
 #
 # .env selects MinIO as the object store. COMPOSE_PROFILES selects another, each with its own volume. Use the same
 # value for later commands, such as down or logs:
@@ -13,11 +11,22 @@
 #   COMPOSE_PROFILES=versitygw docker compose up
 #   COMPOSE_PROFILES=seaweedfs docker compose up
 #
-# The cluster profile runs three brokers with MinIO instead. They are at 127.0.0.1:9092, 9093 and 9094 on this
+# The cluster profiles run three brokers instead. They are at 127.0.0.1:9092, 9093 and 9094 on this
 # machine and at firn-1:9092, firn-2:9092 and firn-3:9092 in containers, with HTTP on the ports 9644, 9645 and 9646
 # and the schema registry on 8081, 18082 and 18083:
 #
 #   COMPOSE_PROFILES=cluster docker compose up
+#   COMPOSE_PROFILES=cluster-versitygw docker compose up
+#   COMPOSE_PROFILES=cluster-seaweedfs docker compose up
+#
+# Prometheus (http://127.0.0.1:9090) and Grafana (http://127.0.0.1:3000) start separately, so that a failed pull or a
+# port in use cannot stop the brokers. For a cluster, name prometheus-cluster:
+#
+#   docker compose up --detach prometheus grafana
+#
+# This removes the services of all profiles, and their data:
+#
+#   docker compose --profile '*' down -v
 #
 # podman-compose 1.6 and later also work. Do not use its --profile, which would add a second object store.
 #
@@ -27,7 +36,7 @@ name: firn
 # Shared by the three brokers. Each has its own image name, because builds with the same name would collide.
 x-broker: &broker
   build: .
-  profiles: [cluster]
+  profiles: [cluster, cluster-versitygw, cluster-seaweedfs]
   restart: unless-stopped
   stop_grace_period: 75s
   read_only: true
@@ -157,7 +166,9 @@ services:
       test: ["CMD", "/firn", "healthcheck", "--http", "127.0.0.1:9646"]
 
   minio:
-    image: quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z
+    build: integration/compose/minio
+    # MINIO_IMAGE names an image to use instead. It needs curl. If it cannot be pulled, Compose builds under that name.
+    image: ${MINIO_IMAGE:-firn-minio:local}
     profiles: [minio, cluster]
     restart: unless-stopped
     command: ["server", "/data", "--address", ":9000", "--console-address", ":9001"]
@@ -170,7 +181,7 @@ services:
     volumes:
       - minio-data:/data
     healthcheck:
-      test: ["CMD", "mc", "ready", "local"]
+      test: ["CMD", "curl", "-fsS", "http://127.0.0.1:9000/minio/health/cluster"]
       interval: 5s
       timeout: 5s
       retries: 5
@@ -180,7 +191,7 @@ services:
 
   versitygw:
     image: ghcr.io/versity/versitygw:v1.8.0
-    profiles: [versitygw]
+    profiles: [versitygw, cluster-versitygw]
     restart: unless-stopped
     command: ["--port", ":9000", "--keep-alive", "--quiet", "--health", "/health", "posix", "/data"]
     environment:
@@ -201,7 +212,7 @@ services:
 
   seaweedfs:
     image: docker.io/chrislusf/seaweedfs:3.97
-    profiles: [seaweedfs]
+    profiles: [seaweedfs, cluster-seaweedfs]
     restart: unless-stopped
     command:
       - server
@@ -226,7 +237,7 @@ services:
 
   prometheus: &prometheus
     image: docker.io/prom/prometheus:v3.5.0
-    profiles: [minio, versitygw, seaweedfs]
+    profiles: [monitoring]
     restart: unless-stopped
     command: ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
     ports:
@@ -244,7 +255,7 @@ services:
   # With one list of targets for both profiles, the nodes of the inactive profile would count as down.
   prometheus-cluster:
     <<: *prometheus
-    profiles: [cluster]
+    profiles: [cluster-monitoring]
     command: ["--config.file=/etc/prometheus/cluster.yml", "--storage.tsdb.path=/prometheus"]
     volumes:
       - ./integration/compose/prometheus:/etc/prometheus:ro
@@ -255,6 +266,7 @@ services:
 
   grafana:
     image: docker.io/grafana/grafana:12.1.1
+    profiles: [monitoring, cluster-monitoring]
     restart: unless-stopped
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"

@@ -79,7 +79,7 @@ func TestContainersRunCommandsThatExist(t *testing.T) {
 		}
 		commands = append(commands, found.Name())
 	}
-	if got := strings.Join(commands, " "); got != "healthcheck serve"+strings.Repeat(" healthcheck", 4) {
+	if got := strings.Join(commands, " "); got != "healthcheck serve serve"+strings.Repeat(" healthcheck", 4) {
 		t.Errorf("containers run %s", got)
 	}
 }

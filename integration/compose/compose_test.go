@@ -27,7 +27,7 @@ var pinned = regexp.MustCompile(`^[a-z.]+/[a-z0-9/-]+:(v?\d+\.\d+[\w.-]*|RELEASE
 func TestImagesArePinned(t *testing.T) {
 	for name, service := range readProject(t).Services {
 		if service.Build != "" {
-			if service.Image != "firn:local" && service.Image != "" {
+			if !slices.Contains([]string{"", "firn:local", "${MINIO_IMAGE:-firn-minio:local}"}, service.Image) {
 				t.Errorf("%s is built here and called %s, as if it came from somewhere", name, service.Image)
 			}
 			continue
@@ -36,8 +36,10 @@ func TestImagesArePinned(t *testing.T) {
 			t.Errorf("%s has the image %s", name, service.Image)
 		}
 	}
-	if minio := readProject(t).service(t, "minio").Image; minio != "quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z" {
-		t.Errorf("MinIO is %s, not the last image that its makers have put there", minio)
+	minio := string(readFile(t, filepath.Join(root, readProject(t).service(t, "minio").Build, "Dockerfile")))
+	golang := "\nFROM " + strings.Fields(readDockerfile(t)[0][0].rest)[0]
+	if !strings.Contains(minio, " github.com/minio/minio@v0.0.0-") || strings.Count(minio, "\nFROM ") != strings.Count(minio, golang) {
+		t.Errorf("MinIO is not built from a pinned commit with only firn's base image:\n%s", minio)
 	}
 	tools := string(readFile(t, filepath.Join(root, "integration", "tools", "go.mod")))
 	version := regexp.MustCompile(`github.com/versity/versitygw (v\S+)`).FindStringSubmatch(tools)
@@ -87,14 +89,20 @@ func TestOneStoreIsOnAtATime(t *testing.T) {
 		t.Errorf(".env does not choose the store: %q", env)
 	}
 	for profile, want := range map[string]string{
-		"minio":     "firn grafana minio prometheus",
-		"versitygw": "firn grafana prometheus versitygw",
-		"seaweedfs": "firn grafana prometheus seaweedfs",
-		"cluster":   "firn-1 firn-2 firn-3 grafana minio prometheus-cluster",
+		"minio":                      "firn minio",
+		"versitygw":                  "firn versitygw",
+		"seaweedfs":                  "firn seaweedfs",
+		"cluster":                    "firn-1 firn-2 firn-3 minio",
+		"cluster-versitygw":          "firn-1 firn-2 firn-3 versitygw",
+		"cluster-seaweedfs":          "firn-1 firn-2 firn-3 seaweedfs",
+		"minio,monitoring":           "firn grafana minio prometheus",
+		"cluster,cluster-monitoring": "firn-1 firn-2 firn-3 grafana minio prometheus-cluster",
 	} {
 		var started, stores, published []string
 		for name, service := range read.Services {
-			if len(service.Profiles) > 0 && !slices.Contains(service.Profiles, profile) {
+			if len(service.Profiles) > 0 && !slices.ContainsFunc(strings.Split(profile, ","), func(one string) bool {
+				return slices.Contains(service.Profiles, one)
+			}) {
 				continue
 			}
 			started = append(started, name)
@@ -254,7 +262,7 @@ func TestBothListenersAreReachedAsTheyAreTold(t *testing.T) {
 
 func TestTheImageIsStaticAndHasNoRoot(t *testing.T) {
 	stages := readDockerfile(t)
-	if len(stages) != 2 || stages[1][0].rest != "scratch" {
+	if last := stages[len(stages)-1]; len(last) != 1 || last[0].rest != "minimal" || stages[1][0].rest != "scratch AS minimal" {
 		t.Fatalf("the image is not made from scratch: %v", stages)
 	}
 	golang := regexp.MustCompile(`^docker\.io/library/golang:(1\.\d+)\.\d+ AS build$`)
