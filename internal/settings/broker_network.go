@@ -4,8 +4,8 @@ package settings
 func brokerNetworkRows() []row {
 	return []row{
 		{"advertised.listeners", List, null, ReadOnly, nil, Acts,
-			"The addresses that clients are told to connect to. If unset, each client is told the address that it connected " +
-				"to."},
+			"The addresses that clients are told to connect to. If unset, a single node advertises its own end of the " +
+				"connection, which is wrong behind port forwarding."},
 		{"background.threads", Int, "10", ClusterWide, atLeast(1), NoEffect,
 			"Background work does not use a fixed thread pool."},
 		{"connection.failed.authentication.delay.ms", Int, "100", ReadOnly, atLeast(0), Acts,
