@@ -78,6 +78,8 @@ export FIRN_ICEBERG_SPARK ?= $(CACHE)/iceberg-spark
 export FIRN_1F846B96 ?= $(CACHE)/release/1f846b96/firn
 export FIRN_DEBEZIUM ?= $(CACHE)/debezium
 export FIRN_ICEBERG_SERVLET ?= $(CACHE)/iceberg-servlet
+export FIRN_COMPOSE ?= $(CACHE)/containers/bin/docker-compose
+export FIRN_TESTCONTAINERS ?= $(CACHE)/testcontainers
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -108,7 +110,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links long-timers long-disasters long-race-rest long-race-parts long-guards
+	long-links long-timers long-disasters long-race-rest long-race-parts long-guards long-containers
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -168,6 +170,12 @@ long-packaging: ## run test-chart and test-packages
 
 long-configs: kafka-lib ## check that Apache Kafka advertises the same listeners with other projects' configurations; needs root
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m ./integration/compose -run ^TestLong
+
+# The image builds have no network. They find their modules and compiled packages in this machine's caches.
+long-containers: build versitygw iceberg $(CACHE)/containers/.installed $(CACHE)/testcontainers/.installed ## test the image, Compose, the quickstart and Testcontainers; needs root, Debian's docker.io, kcat, wget and micromamba
+	$(GO) mod download
+	CGO_ENABLED=0 GOBIN=$(CACHE)/containers/bin $(GO) install -trimpath $$(grep -o 'github.com/minio/minio@.*' integration/compose/minio/Dockerfile)
+	FIRN_WEED=$(CACHE)/containers/bin/weed CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v ./integration/containers
 
 long-console: ## same as console-long, but a missing browser is a failure
 	FIRN_CI=1 $(MAKE) console-long
@@ -433,7 +441,7 @@ $(CACHE)/iceberg/.installed: integration/tables/iceberg/requirements.txt
 	$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile -r $<
 	@touch $@
 
-define SPARK_INSTALL
+define PIP_AND_MAVEN_INSTALL
 $(PYTHON) -m venv --clear $(@D)
 $(@D)/bin/python -m pip install --quiet --disable-pip-version-check -r $<
 $(MVN) --batch-mode --quiet -f $(<D)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(@D)/jars
@@ -444,7 +452,7 @@ endef
 spark: $(CACHE)/spark/.installed ## install PySpark, its Kafka source and HDFS
 
 $(CACHE)/spark/.installed: integration/tables/spark/requirements.txt integration/tables/spark/pom.xml
-	$(SPARK_INSTALL)
+	$(PIP_AND_MAVEN_INSTALL)
 
 .PHONY: iceberg-servlet
 iceberg-servlet: $(CACHE)/iceberg-servlet/.installed ## install Apache's REST catalog for Iceberg
@@ -458,7 +466,7 @@ $(CACHE)/iceberg-servlet/.installed: integration/tables/iceberg/servlet/pom.xml
 iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg's runtime
 
 $(CACHE)/iceberg-spark/.installed: integration/tables/iceberg/spark/requirements.txt integration/tables/iceberg/spark/pom.xml
-	$(SPARK_INSTALL)
+	$(PIP_AND_MAVEN_INSTALL)
 
 .PHONY: debezium
 debezium: $(CACHE)/debezium/.installed ## install Debezium's connector for PostgreSQL
@@ -467,6 +475,14 @@ $(CACHE)/debezium/.installed: integration/tables/debezium/pom.xml
 	rm -rf $(@D)
 	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(@D)
 	@touch $@
+
+$(CACHE)/containers/.installed:
+	micromamba create --quiet --yes --prefix $(@D) --override-channels --channel conda-forge docker-compose=2.40.1 seaweedfs=4.18
+	@touch $@
+
+$(CACHE)/testcontainers/.installed: $(addprefix integration/tools/testcontainers/,requirements.txt pom.xml go.sum main.go)
+	$(PIP_AND_MAVEN_INSTALL)
+	CGO_ENABLED=0 $(GO) -C $(<D) build -o $(@D)/round-trip . || { rm $@; exit 1; }
 
 define NPM_INSTALL
 rm -rf $(@D)
