@@ -78,6 +78,7 @@ func (s *Server) routes() http.Handler {
 }
 
 func (s *Server) notYet(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Retry-After", "1")
 	s.reject(w, r, http.StatusServiceUnavailable, s.options.Ready())
 }
 

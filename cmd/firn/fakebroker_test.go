@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -22,16 +23,23 @@ type fakeBroker struct {
 
 	endOffset int64
 	batches   []kmsg.RecordBatch
+	// offsetErrors are returned to the next ListOffsets requests.
+	offsetErrors chan int16
 }
 
 func newFakeBroker(t *testing.T, endOffset int64, batches ...kmsg.RecordBatch) string {
+	t.Helper()
+	return (&fakeBroker{endOffset: endOffset, batches: batches}).start(t)
+}
+
+func (b *fakeBroker) start(t *testing.T) string {
 	t.Helper()
 	var listen net.ListenConfig
 	listener, err := listen.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &fakeBroker{t: t, listener: listener, endOffset: endOffset, batches: batches}
+	b.t, b.listener = t, listener
 	b.group.Go(b.accept)
 	t.Cleanup(func() {
 		listener.Close()
@@ -107,6 +115,10 @@ func (b *fakeBroker) answer(request kmsg.Request) kmsg.Response {
 		topic.Topic, partition.Offset = "t", 0
 		if request.Topics[0].Partitions[0].Timestamp == -1 {
 			partition.Offset = b.endOffset
+		}
+		select {
+		case partition.ErrorCode = <-b.offsetErrors:
+		default:
 		}
 		topic.Partitions = append(topic.Partitions, partition)
 		offsets := response.(*kmsg.ListOffsetsResponse)
@@ -185,6 +197,22 @@ func TestALogThatEndsWithoutARecordIsReadToItsEnd(t *testing.T) {
 		got := firn(t, "", "consume", "t", "-b", address, "-o", test.offset, "-f", `%o %v\n`)
 		if got.status != 0 || got.out != test.want {
 			t.Errorf("-o %s: status %d, error %q, printed %q, want %q", test.offset, got.status, got.err, got.out, test.want)
+		}
+	}
+}
+
+func TestConsumeRetriesOnlyRetriableErrors(t *testing.T) {
+	for code, want := range map[*kerr.Error]string{
+		kerr.OffsetNotAvailable: "a\n", kerr.LeaderNotAvailable: "a\n", kerr.TopicAuthorizationFailed: "",
+	} {
+		b := &fakeBroker{endOffset: 1, offsetErrors: make(chan int16, 3)}
+		b.batches = append(b.batches, batchOf(0, 0, map[int64]string{0: "a"}))
+		for range cap(b.offsetErrors) {
+			b.offsetErrors <- code.Code
+		}
+		got := firn(t, "", "consume", "t", "-b", b.start(t), "-o", "start", "-f", `%v\n`)
+		if got.out != want || (got.status == 0) != code.Retriable {
+			t.Errorf("%s: status %d, error %q, printed %q", code.Message, got.status, got.err, got.out)
 		}
 	}
 }

@@ -53,8 +53,10 @@ type ListedBounds struct {
 	missing error // why some partitions have no answer
 }
 
-// Missing is why some partitions have no answer; nil if all have one.
-func (l ListedBounds) Missing() error { return l.missing }
+// Missing is why some partitions have no offsets; nil if all have them.
+func (l ListedBounds) Missing() error {
+	return cmp.Or(l.missing, l.End.Error(), l.LogStart.Error(), l.FromTime.Error(), l.ToTime.Error())
+}
 
 // partial accepts answers in which only some partitions are missing: nobody may ask for these. It gives the reason if
 // there are no answers at all.

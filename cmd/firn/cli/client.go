@@ -32,9 +32,8 @@ const (
 	dialTimeout = 5 * time.Second
 	pingTimeout = 10 * time.Second
 
-	// requestRetries and retryTimeout bound administrative requests: enough for a change of leader, not for ever.
-	requestRetries = 5
-	retryTimeout   = 20 * time.Second
+	// retryTimeout bounds the retries of a request. It exceeds a failover with the default broker.session.timeout.ms.
+	retryTimeout = 20 * time.Second
 
 	// unreachablePatience is how long a cluster that was there may be gone before a command gives up: longer than
 	// the restart of a broker.
@@ -164,7 +163,6 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
 		kgo.Dialer(dialer(cfg.TLS)),
 		kgo.SoftwareNameAndVersion(Software()),
-		kgo.RequestRetries(requestRetries),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // kgo's 5 s would make a new topic look missing for as long
 		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, patience: f.Patience}),

@@ -230,7 +230,7 @@ func (c *Request) Spans(client *cli.Session) (TopicSpans, error) {
 		return nil, err
 	}
 	var spans TopicSpans
-	err = client.PastFailOver(func() (err error) {
+	err = client.Retry(func() (err error) {
 		spans, err = c.spansOf(client, topics)
 		return err
 	})

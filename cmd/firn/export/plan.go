@@ -92,7 +92,7 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	if s.client == nil {
 		bounds, err = consume.BucketBounds(s.ctx, s.bucket, s.snapshot, s.flags.offsets, s.flags.partitions)
 	} else {
-		err = s.client.PastFailOver(func() error {
+		err = s.client.Retry(func() error {
 			listed, err := records.ListBounds(s.ctx, s.client.Client, s.flags.offsets, kgo.ReadCommitted(), []string{s.topic})
 			if err != nil {
 				return err

@@ -130,12 +130,16 @@ func (s *seekRequest) run(client *cli.Session) (*seekPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	bounds, err := records.ListBounds(client.Ctx, client.Client, s.offsets, kgo.ReadUncommitted(),
-		slices.Collect(maps.Keys(targets)))
-	if err != nil {
-		return nil, err
-	}
-	plan, err := s.plan(client.Ctx, targets, committed, model, bounds)
+	var plan *seekPlan
+	err = client.Retry(func() error {
+		bounds, err := records.ListBounds(client.Ctx, client.Client, s.offsets, kgo.ReadUncommitted(),
+			slices.Collect(maps.Keys(targets)))
+		if err != nil {
+			return err
+		}
+		plan, err = s.plan(client.Ctx, targets, committed, model, bounds)
+		return err
+	})
 	if err != nil || !s.execute {
 		return plan, err
 	}

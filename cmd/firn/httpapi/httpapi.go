@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/retry"
 )
 
 const (
@@ -70,20 +71,26 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 			return fmt.Errorf("encode the request to firn's HTTP listener: %w", err)
 		}
 	}
-	got, err := c.exchange(ctx, method, path, body)
-	if err != nil {
-		return err
-	}
-	return c.decode(got, into)
+	return c.retrying(ctx, into, func() (answer, error) { return c.exchange(ctx, method, path, body) })
 }
 
 // Upload posts a file, and waits for the response without a timeout.
 func (c Client) Upload(ctx context.Context, path string, file []byte, into any) error {
-	got, err := c.roundTrip(ctx, http.MethodPost, path, file)
-	if err != nil {
-		return err
-	}
-	return c.decode(got, into)
+	return c.retrying(ctx, into, func() (answer, error) { return c.roundTrip(ctx, http.MethodPost, path, file) })
+}
+
+// retrying repeats a request while the node rejects it with Retry-After, as it does during startup.
+func (c Client) retrying(ctx context.Context, into any, send func() (answer, error)) error {
+	var got answer
+	return retry.Do(ctx, retry.Policy{
+		Backoff: retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}, Limit: retry.SinceStart(timeout),
+		Retriable: func(error) bool { return got.retriable },
+	}, func() (err error) {
+		if got, err = send(); err != nil {
+			return err
+		}
+		return c.decode(got, into)
+	})
 }
 
 func (c Client) decode(got answer, into any) error {
@@ -131,6 +138,8 @@ type answer struct {
 	code    int
 	status  string // the code and what it is called
 	body    []byte
+
+	retriable bool // the node has not executed the request, and may soon
 }
 
 // target is where requests go.
@@ -202,7 +211,10 @@ func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte)
 	if err != nil {
 		return answer{}, fmt.Errorf("read the response from %s: %w", address, err)
 	}
-	return answer{address: address, code: response.StatusCode, status: response.Status, body: body}, nil
+	return answer{
+		address: address, code: response.StatusCode, status: response.Status, body: body,
+		retriable: response.StatusCode == http.StatusServiceUnavailable && response.Header.Get("Retry-After") != "",
+	}, nil
 }
 
 // rejection is what the listener says about a request that it does not grant.

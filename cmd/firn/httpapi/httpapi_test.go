@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -80,5 +81,19 @@ func TestNobodyThere(t *testing.T) {
 	err := Get(t.Context(), server.URL, view.PathTier, &view.TierStatus{})
 	if err == nil || !strings.Contains(err.Error(), "start `firn serve`, or use --http HOST:PORT") {
 		t.Errorf("error %v", err)
+	}
+}
+
+func TestOnlyARequestThatWasNotExecutedIsRepeated(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) < 3 {
+			w.Header().Set("Retry-After", "1")
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	if err := Get(t.Context(), server.URL, view.PathTier, nil); err == nil || requests.Load() != 3 {
+		t.Errorf("%v after %d requests, want an error after 3", err, requests.Load())
 	}
 }

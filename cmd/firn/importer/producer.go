@@ -266,9 +266,10 @@ func (p *producer) wait(doing string, do func() error) error {
 
 // ask is wait for a request that may be repeated.
 func (p *producer) ask(doing string, do func() error) error {
-	return p.wait(doing, func() error {
-		return retry.Do(p.client.Ctx, untilReady(p.timeout), func() error { return p.client.PastFailOver(do) })
-	})
+	policy := untilReady(p.timeout)
+	notReady := policy.Retriable
+	policy.Retriable = func(err error) bool { return notReady(err) || p.client.Retriable(err) }
+	return p.wait(doing, func() error { return retry.Do(p.client.Ctx, policy, do) })
 }
 
 // untilReady repeats a request while the cluster responds that it is not ready.

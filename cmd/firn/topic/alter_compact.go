@@ -47,10 +47,13 @@ func compactionWarning(client *cli.Session, topic string, bounds cli.TopicOffset
 	warning, sampled := "", 0
 	for partition := range bounds.Start[topic] {
 		start, end := bounds.Start.Of(topic, partition), bounds.End.Of(topic, partition)
-		if start == nil || end == nil || *start >= *end {
+		if start != nil && end != nil && *start >= *end {
 			continue
 		}
 		warning = "compaction keeps the newest record of each key, and removes records without keys"
+		if start == nil || end == nil {
+			continue
+		}
 		if sampled++; sampled > sampledPartitions {
 			break
 		}

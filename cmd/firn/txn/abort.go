@@ -164,16 +164,22 @@ func (a *abortRequest) abortHanging(client *cli.Session) (*abortOutcomes, error)
 		topics.Add(topic, partitions...)
 	}
 	name := fmt.Sprintf("%s@%d", a.partition, a.startOffset)
-	producers, err := client.Admin.DescribeProducers(client.Ctx, topics)
+	var producers kadm.DescribedProducersTopics
+	err := client.Retry(func() (err error) {
+		producers, err = client.Admin.DescribeProducers(client.Ctx, topics)
+		err = cli.BrokerFailure(err)
+		producers.EachPartition(func(p kadm.DescribedProducersPartition) {
+			if err == nil && p.Err != nil {
+				err = cli.KafkaError(p.Err, p.ErrMessage)
+			}
+		})
+		return err
+	})
 	if err != nil {
-		return nil, fmt.Errorf("describe the producers of %s: %w", a.partition, cli.BrokerFailure(err))
+		return nil, fmt.Errorf("describe the producers of %s: %w", a.partition, err)
 	}
 	var open []string
 	for _, partition := range producers.SortedPartitions() {
-		if partition.Err != nil {
-			return nil, fmt.Errorf("describe the producers of %s: %w", a.partition,
-				cli.KafkaError(partition.Err, partition.ErrMessage))
-		}
 		for _, producer := range partition.ActiveProducers.Sorted() {
 			switch {
 			case producer.CurrentTxnStartOffset == a.startOffset:
