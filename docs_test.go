@@ -189,3 +189,34 @@ func TestRowsOfTheCatalogueAreHeld(t *testing.T) {
 		}
 	}
 }
+
+// An id in a test's name means nothing to a reader unless a page explains it.
+func TestNamesOfTestsHaveOnlyIDsThatTheCatalogueLists(t *testing.T) {
+	page, err := os.ReadFile("docs/internals/cases.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]bool{}
+	for _, cells := range regexp.MustCompile(`(?m)^\| ((?:[A-Z]+-\d+,? )+)\|`).FindAllStringSubmatch(string(page), -1) {
+		for _, id := range strings.Fields(strings.NewReplacer("-", "", ",", "").Replace(cells[1])) {
+			listed[id] = true
+		}
+	}
+	id := regexp.MustCompile(`[A-Z](?:[A-Z]*|[a-z]+)\d+`)
+	leading := regexp.MustCompile(`^Test(?:Long)?((?:(?:And)?` + id.String() + `)+)`)
+	term := regexp.MustCompile(`^(?:A404|KIP\d+|LZ4|PKCS12|Proto2|S3|UTF8|XXH32)$`) // these only look like ids
+	for _, file := range sourceFiles(t) {
+		for _, decl := range file.syntax.Decls {
+			function, ok := decl.(*ast.FuncDecl)
+			if !ok || !leading.MatchString(function.Name.Name) {
+				continue
+			}
+			for _, found := range id.FindAllString(leading.FindStringSubmatch(function.Name.Name)[1], -1) {
+				if !listed[found] && !term.MatchString(found) {
+					t.Errorf("%s: %s has the id %s, which docs/internals/cases.md does not list: name it after the behaviour",
+						file.folder, function.Name.Name, found)
+				}
+			}
+		}
+	}
+}

@@ -51,7 +51,7 @@ func (s *scenario) expectCompacted(when string, want map[string]string, most int
 // Where there is an object store a topic that says cleanup.policy=compact and nothing else is tiered. What readers see
 // is compacted whichever copy they are served from: the local one, as long as it is there, also while the bucket is
 // away, the bucket's, and what a restore makes of the bucket alone.
-func TestF70EachCopyOfATieredTopicIsCompacted(t *testing.T) {
+func TestEachCopyOfATieredTopicIsCompacted(t *testing.T) {
 	const records = 8001
 	run(t, 740, fewJournals, func(s *scenario) {
 		s.CreateTopic("t", 1, map[string]string{

@@ -297,8 +297,8 @@ func TestConnectionsThatComeAndGoLeaveNothing(t *testing.T) {
 	server.stop() // which checks that nothing is left
 }
 
-// SE-17: connections whose clients are gone are given up, with and without a FIN.
-func TestSE17ConnectionsOfClientsThatAreGoneAreGivenUp(t *testing.T) {
+// Connections whose clients are gone are given up, with and without a FIN.
+func TestConnectionsOfClientsThatAreGoneAreGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := network.NewMemory()
 		server := start(t, memory.Host("broker"), echo)
@@ -319,8 +319,8 @@ func TestSE17ConnectionsOfClientsThatAreGoneAreGivenUp(t *testing.T) {
 	})
 }
 
-// SE-14: slots of an address are given back however a connection ends.
-func TestSE14SlotsOfAnAddressDoNotLeak(t *testing.T) {
+// Slots of an address are given back however a connection ends.
+func TestSlotsOfAnAddressDoNotLeak(t *testing.T) {
 	server := start(t, network.TCP(), echo, func(c *Config) { c.MaxConnectionsPerIP = 5 })
 	for round := range 100 {
 		var clients []*client
