@@ -7,7 +7,7 @@ COPY . .
 # What `firn version` says: --build-arg VERSION=1.2.3
 ARG VERSION=
 RUN CGO_ENABLED=0 go build -trimpath \
- -ldflags "-s -w -X github.com/firnlog/firn/cmd/firn/cli.releaseVersion=${VERSION:+v$VERSION}" \
+ -ldflags "-s -w -X github.com/firnlog/firn/internal/buildinfo.releaseVersion=${VERSION:+v$VERSION}" \
  -o /image/firn ./cmd/firn \
  && mkdir -p /image/var/lib/firn /image/var/lib/kafka/data /image/bitnami/kafka/data \
  /image/tmp/kraft-combined-logs /image/tmp/kafka-logs

@@ -18,19 +18,20 @@ fail() {
 }
 
 default_version() {
-  local tag
+  local tag release
   if [[ $revision != *-dirty ]] && tag=$(git describe --exact-match --tags --match 'v[0-9]*' 2>/dev/null); then
     echo "${tag#v}"
   else
-    echo "0.0.0-$(date --date "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).g${revision:0:12}"
+    release=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/buildinfo/buildinfo.go)
+    echo "$release.0-$(date --date "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).g${revision:0:12}"
   fi
 }
 
 # build OS ARCH FILE
 build() {
-  local cli=github.com/firnlog/firn/cmd/firn/cli
+  local info=github.com/firnlog/firn/internal/buildinfo
   GOOS=$1 GOARCH=$2 "$GO" build -o "$3" \
-    -ldflags "-s -w -X $cli.releaseVersion=v$VERSION -X $cli.releaseRevision=$revision" ./cmd/firn
+    -ldflags "-s -w -X $info.releaseVersion=v$VERSION -X $info.releaseRevision=$revision" ./cmd/firn
 }
 
 # licenses OS ARCH prints those of Go and of each module that is in the binary.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -119,7 +120,7 @@ func (t *Tail) parseSection(kind int, flags uint16, data []byte) error {
 		return t.parseLost(data)
 	}
 	if flags&sectionMustBeKnown != 0 {
-		return fmt.Errorf("the section is mandatory but not supported by this release")
+		return fmt.Errorf("the section is mandatory but not supported by release %s", buildinfo.Release)
 	}
 	return nil
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
-	"strings"
+
+	"github.com/firnlog/firn/internal/buildinfo"
 )
 
 // VersionInfo says which build this is.
@@ -31,31 +31,11 @@ func (v *VersionInfo) WriteText(w io.Writer) error {
 	return err
 }
 
-// The linker sets these for packaging/release.sh. The revision ends in -dirty if files differed from the commit.
-var releaseVersion, releaseRevision string
-
-// CurrentVersion reads what the Go linker noted about the build.
+// CurrentVersion describes this binary.
 func CurrentVersion() VersionInfo {
-	info := VersionInfo{Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	if releaseVersion != "" {
-		info.Version = releaseVersion
-		info.Revision, info.Modified = strings.CutSuffix(releaseRevision, "-dirty")
-		return info
+	build := buildinfo.Current()
+	return VersionInfo{
+		Version: build.Version, Revision: build.Revision, Modified: build.Modified,
+		Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 	}
-	build, ok := debug.ReadBuildInfo()
-	if !ok {
-		return info
-	}
-	if build.Main.Version != "" {
-		info.Version = build.Main.Version
-	}
-	for _, setting := range build.Settings {
-		switch setting.Key {
-		case "vcs.revision":
-			info.Revision = setting.Value
-		case "vcs.modified":
-			info.Modified = setting.Value == "true"
-		}
-	}
-	return info
 }
