@@ -228,8 +228,8 @@ func TestAStoreThatIsNotAsItShouldBe(t *testing.T) {
 			}
 			var log bytes.Buffer
 			proxy.Set(Some(1, 1<<30, Every, Fault{status: 403, code: "RequestTimeTooSkewed", clockAhead: 3600e9}))
-			if _, err := openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), &log); err != nil ||
-				!strings.Contains(log.String(), "behind the store's); synchronize the clocks") {
+			if _, err := openBucket(t, proxy.URL(scheme, testBucket, "firn/odd/"+scheme), &log); err == nil ||
+				!strings.Contains(err.Error(), "behind the store's); synchronize the clocks") {
 				t.Errorf("with another clock: %v, logged:\n%s", err, log.String())
 			}
 		})

@@ -62,6 +62,27 @@ func TestARealS3ServerKeepsThePromisesOfABucket(t *testing.T) {
 	}
 	objectstoretest.Run(t, newBucket)
 	objectstoretest.RunLarge(t, newBucket, 65<<20+17) // just above what is put with one request
+	t.Run("a purge leaves only the current objects", func(t *testing.T) {
+		bucket := newBucket(t)
+		var deleted []string
+		for i := range 520 { // with their delete markers, more than a page
+			deleted = append(deleted, fmt.Sprintf("t/%d/a=b +%d", i%12, i))
+			putText(t, bucket, deleted[i], "deleted")
+		}
+		putText(t, bucket, "t/kept", "old")
+		putText(t, bucket, "t/kept", "new")
+		if err := bucket.Delete(t.Context(), deleted...); err != nil {
+			t.Fatal(err)
+		}
+		purged, err := objectstore.Purge(t.Context(), bucket, "t/", nil)
+		t.Logf("purged %d versions", purged)
+		if err != nil || purged != 0 && purged != 2*len(deleted)+1 { // 0 without versioning
+			t.Errorf("the purge is incomplete: %v", err)
+		}
+		if left := keys(t, bucket); len(left) != 1 || readText(t, bucket, "t/kept") != "new" {
+			t.Errorf("%q are left", left)
+		}
+	})
 }
 
 func openStore(t *testing.T, location string) *objectstore.Store {

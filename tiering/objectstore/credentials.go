@@ -10,6 +10,7 @@ import (
 type credentials struct {
 	id, secret, token string
 	expires           time.Time // zero: never
+	fromFile          bool      // which can be replaced at any time
 }
 
 // fetchCredentials gets credentials from where they come from, which may be far away.
@@ -42,6 +43,8 @@ const (
 	renewBefore = 5 * time.Minute
 	// renewAgain is how long after a failure to renew credentials that are still good it is tried again.
 	renewAgain = 10 * time.Second
+	// rereadInterval is how long keys from a file are used before it is read again.
+	rereadInterval = 10 * time.Second
 	// credentialsRequestTimeout is how long one request for credentials may take: to a service on the same machine that
 	// is ages, to one in another region a few times what it needs.
 	credentialsRequestTimeout = 3 * time.Second
@@ -76,7 +79,8 @@ func (c *credentialCache) look() (current credentials, fresh, usable bool) {
 		return credentials{}, false, false
 	}
 	now := time.Now()
-	return c.current, c.forever || now.Before(c.renewAt), c.forever || now.Before(c.current.expires)
+	fixed := c.forever && !c.current.fromFile
+	return c.current, fixed || now.Before(c.renewAt), c.forever || now.Before(c.current.expires)
 }
 
 // get gives credentials that are good. Its error is a *credentialError or that of ctx.
@@ -123,7 +127,7 @@ func (c *credentialCache) renew(ctx context.Context) (credentials, error) {
 		return credentials{}, &credentialError{err}
 	}
 	c.current, c.forever = found, found.expires.IsZero()
-	c.renewAt = now
+	c.renewAt = now.Add(rereadInterval)
 	if !c.forever {
 		c.renewAt = found.expires.Add(-min(renewBefore, found.expires.Sub(now)/5))
 	}

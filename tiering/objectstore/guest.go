@@ -18,6 +18,7 @@ func OpenAsGuest(ctx context.Context, text, own string, deps Dependencies) (*Sto
 		store.probed.Store(true)
 		return store, nil
 	}
+	store.guest = true
 	bucket, folder := store.Bucket, store.folder
 	store.Bucket, store.folder = NewPrefixed(bucket, own), path.Join(folder, own)
 	if err := store.Probe(ctx); err != nil {

@@ -32,7 +32,7 @@ func NewVersionedMemory() *Memory {
 func (h *memoryHistory) add(key string, kind VersionKind, data []byte) {
 	if h.byKey != nil {
 		h.lastID++
-		h.byKey[key] = append(h.byKey[key], memoryVersion{Version{key, strconv.Itoa(h.lastID), kind}, data})
+		h.byKey[key] = append(h.byKey[key], memoryVersion{Version{Key: key, ID: strconv.Itoa(h.lastID), Kind: kind}, data})
 	}
 }
 

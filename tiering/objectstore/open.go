@@ -69,11 +69,10 @@ func Open(ctx context.Context, text string, deps Dependencies) (*Store, error) {
 	}
 	store.rights = "list the bucket and read, write and delete its objects"
 	err = store.Probe(ctx)
-	var failure *Error
 	switch {
 	case err == nil:
 		return store, nil
-	case errors.Is(err, ErrUnavailable) && errors.As(err, &failure) && failure.Status != statusCredentials:
+	case errors.Is(err, ErrUnavailable) && !needsOperator(err):
 		deps.Logger.Error("failed to reach the object store, retrying", "err", err)
 		return store, nil
 	}
@@ -193,6 +192,7 @@ func (s *Store) openS3(ctx context.Context, location *url.URL, deps Dependencies
 		return nil, err
 	}
 	s.s3 = newS3(library, credentials, cfg, s.retrier)
+	s.s3.traffic = s.traffic
 	endpoint := cfg.Endpoint
 	if endpoint == "" {
 		endpoint = "AWS default"

@@ -153,7 +153,7 @@ func TestAProbeUsesAllItIsGoingToUseAndLeavesNothing(t *testing.T) {
 			}
 			want := "GET / PUT / PUT /a/folder/probe/ POST /a/folder/probe/ PUT /a/folder/probe/ POST /a/folder/probe/ " +
 				"GET /a/folder/probe/ GET / PUT /a/folder/probe/ POST / HEAD /a/folder/probe/ GET /a/folder/probe/ " +
-				"HEAD /a/folder/probe/ GET /a/folder/probe/ GET / GET /"
+				"HEAD /a/folder/probe/ GET /a/folder/probe/ GET / GET / GET / GET /"
 			if got := strings.Join(methods, " "); got != want {
 				t.Errorf("asked\n%s, not\n%s", got, want)
 			}

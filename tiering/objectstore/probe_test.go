@@ -92,7 +92,11 @@ func TestAProbeTellsOfClocksThatDiffer(t *testing.T) {
 					}
 				}
 				_, logged, err := openWith(t, "minio://bucket?endpoint=http://store:9000", network)
-				if err != nil || !strings.Contains(logged.String(), test.want) || (test.want == "") != (logged.String() == "") {
+				said := logged.String()
+				if err != nil {
+					said = err.Error()
+				}
+				if (err != nil) != test.rejected || !strings.Contains(said, test.want) || (test.want == "") != (said == "") {
 					t.Errorf("%v, logged:\n%s", err, logged)
 				}
 			})

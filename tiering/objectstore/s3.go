@@ -55,6 +55,7 @@ type S3 struct {
 	credentials *credentialCache
 	config      S3Config
 	retrier     *Retrier
+	traffic     *traffic     // may be nil
 	checksums   atomic.Bool  // declare them
 	conditional atomic.Bool  // If-None-Match works
 	oneByOne    atomic.Bool  // it refuses to delete several objects with one request
@@ -81,7 +82,7 @@ func (s *S3) statusOf(err error) int {
 	if err == nil {
 		return 0
 	}
-	return s.sdk.answer(err).status
+	return s.answer(err).status
 }
 
 // Get implements Bucket.
@@ -162,7 +163,7 @@ func (s *S3) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 		head, err = s.sdk.headObject(ctx, key, sse)
 		return err
 	})
-	if err != nil && s.sdk.answer(err).isPlainNotFound() {
+	if err != nil && s.answer(err).isPlainNotFound() {
 		// A response to HEAD has no body, so only a GET tells a missing object from a missing bucket or route.
 		if _, getErr := s.Get(ctx, key, 0, make([]byte, 1)); getErr != nil {
 			return ObjectInfo{}, getErr
@@ -171,52 +172,12 @@ func (s *S3) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 	if err != nil {
 		return ObjectInfo{}, s.failure(ctx, OpStat, key, err)
 	}
+	if head.size == 0 { // with versioning, SeaweedFS reports a directory as an empty object
+		if _, err := s.Get(ctx, key, 0, make([]byte, 1)); errors.Is(err, ErrNotFound) {
+			return ObjectInfo{}, err
+		}
+	}
 	return ObjectInfo{Key: key, Size: head.size}, nil
-}
-
-// List implements Bucket. Objects whose keys firn would not use are somebody else's and left out.
-func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
-	if checkPrintable(prefix) != nil || checkPrintable(startAfter) != nil {
-		return s.failure(ctx, OpList, prefix, ErrInvalidKey)
-	}
-	previous, cursor := startAfter, ""
-	for {
-		page, err := s.page(ctx, prefix, startAfter, cursor)
-		if err != nil {
-			return err
-		}
-		for _, object := range page.objects {
-			if object.Key <= previous && previous != "" {
-				return s.misbehaves(OpList, prefix, "it lists %s after %s, which is not in key order", object.Key,
-					previous)
-			}
-			previous = object.Key
-			if CheckKey(object.Key) != nil || object.Size == 0 {
-				continue
-			}
-			if err := visit(object); err != nil {
-				return ignoreSkipAll(err)
-			}
-		}
-		if !page.more {
-			return nil
-		}
-		if page.cursor == "" {
-			return s.misbehaves(OpList, prefix, "it returns a truncated listing without a continuation token")
-		}
-		cursor = page.cursor
-	}
-}
-
-func (s *S3) page(ctx context.Context, prefix, after, cursor string) (page objectPage, err error) {
-	err = s.retrier.do(ctx, attemptOf{operation: OpList, key: prefix}, func(ctx context.Context) error {
-		var err error
-		if page, err = s.sdk.listObjects(ctx, prefix, after, cursor); err != nil {
-			return s.failure(ctx, OpList, prefix, err)
-		}
-		return nil
-	})
-	return page, err
 }
 
 // maxKeysPerDelete is S3's own bound.
@@ -306,10 +267,10 @@ func (s *S3) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, er
 		return s.putIfUnseen(ctx, key, data)
 	}
 	err := s.putBytes(ctx, key, data, putOnly{ifAbsent: true})
-	switch s.statusOf(err) {
-	case http.StatusPreconditionFailed:
+	switch said := s.answer(err); {
+	case said.status == http.StatusPreconditionFailed:
 		return false, nil
-	case http.StatusNotImplemented:
+	case said.status == http.StatusNotImplemented, said.code == "NotImplemented":
 		s.conditional.Store(false)
 		return s.putIfUnseen(ctx, key, data)
 	}

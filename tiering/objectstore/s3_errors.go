@@ -20,6 +20,7 @@ const (
 	codeNoSuchVersion = "NoSuchVersion"
 	codeBadRegion     = "AuthorizationHeaderMalformed"
 	codeRedirect      = "PermanentRedirect"
+	codeSkewed        = "RequestTimeTooSkewed"
 )
 
 // kindOfCode is the kind of the errors that their code tells more about than their status.
@@ -28,7 +29,7 @@ func kindOfCode(code string) error {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AccountProblem", "AllAccessDisabled",
 		"XAdminUserNotFound": // versitygw's answer, with status 404, to an access key that it does not know
 		return ErrDenied
-	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired", "RequestTimeTooSkewed",
+	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired", codeSkewed,
 		"SlowDown", "SlowDownRead", "SlowDownWrite", "InternalError", "ServiceUnavailable", "RequestTimeout", "Throttling",
 		"ThrottlingException", "RequestLimitExceeded", "BandwidthLimitExceeded", "OperationAborted", "IncompleteBody",
 		"ConditionalRequestConflict", "XMinioServerNotInitialized",
@@ -74,7 +75,7 @@ func (s *S3) failure(ctx context.Context, operation Operation, key string, err e
 		return err
 	}
 	result := &Error{Operation: operation, Bucket: s.name(), Key: key, Err: err}
-	said := s.sdk.answer(err)
+	said := s.answer(err)
 	if message := strings.TrimSpace(s.config.encryption.keys.hide(said.message)); message != "" {
 		result.Err = errors.New(message) // the SDK's own error says the same several times over
 	}
@@ -168,7 +169,7 @@ func statusName(status int) string { return strings.ReplaceAll(http.StatusText(s
 
 // isAlreadyGone reports whether the store itself says that the target of a deletion does not exist.
 func (s *S3) isAlreadyGone(err error) bool {
-	code := s.sdk.answer(err).code
+	code := s.answer(err).code
 	return code == codeNoSuchKey || code == codeNoSuchVersion || code == codeNoSuchUpload
 }
 

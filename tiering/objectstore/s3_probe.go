@@ -31,7 +31,7 @@ func (s *S3) ensureBucket(ctx context.Context, folder string, patience time.Dura
 	}
 	err = s.retrier.do(ctx, attemptOf{operation: OpCreateBucket}, func(ctx context.Context) error {
 		err := s.sdk.createBucket(ctx, s.config.Region)
-		if err != nil && s.sdk.answer(err).code != "BucketAlreadyOwnedByYou" { // else another node was faster
+		if err != nil && s.answer(err).code != "BucketAlreadyOwnedByYou" { // else another node was faster
 			return s.failure(ctx, OpCreateBucket, "", err)
 		}
 		return nil
@@ -59,42 +59,16 @@ func (s *S3) firstAnswer(ctx context.Context, prefix string, patience time.Durat
 	}
 }
 
-// noteRules warns of what a bucket does by itself with objects that firn means to keep, or to remove. Not every store
-// can tell, and not everybody may ask: then nothing is said.
-func (s *S3) noteRules(ctx context.Context, folder string, logger *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
-	defer cancel()
-	if status, err := s.sdk.versioning(ctx); err == nil && status == versioningEnabled {
-		logger.Warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule "+
-			"removes noncurrent versions", "bucket", s.name())
-	}
-	rules, err := s.sdk.lifecycle(ctx)
-	if err != nil {
-		return
-	}
-	for _, rule := range rules {
-		if !strings.HasPrefix(rule.prefix, below(folder)) && !strings.HasPrefix(below(folder), rule.prefix) {
-			continue
-		}
-		for _, effect := range rule.effects() {
-			logger.Warn(effect, "bucket", s.name(), "rule", rule.name, "prefix", rule.prefix)
-		}
-	}
+// needsOperator reports whether a probe has failed because of this machine's clock or credentials. A running node
+// retries such errors, but they are not an outage of the store.
+func needsOperator(err error) bool {
+	return StatusOf(err) == statusCredentials || codeOf(err) == codeSkewed || isExpired(codeOf(err))
 }
 
-// effects are what an operator should know of a rule.
-func (r lifecycleRule) effects() (effects []string) {
-	if r.expires {
-		effects = append(effects, "bucket lifecycle rule deletes objects: DATA WILL BE LOST; set retention on topics instead")
-	}
-	if r.archives {
-		effects = append(effects, "bucket lifecycle rule moves objects to another storage class: firn cannot read objects "+
-			"in archive classes")
-	}
-	if r.aborts {
-		effects = append(effects, "bucket lifecycle rule aborts multipart uploads: an upload that takes longer is restarted")
-	}
-	return effects
+// codeOf returns the S3 error code in the status of an *Error.
+func codeOf(err error) string {
+	_, code, _ := strings.Cut(StatusOf(err), " ")
+	return code
 }
 
 // skewNoted is a difference between clocks that should be put right: at a quarter of an hour Amazon's store, and those
@@ -126,10 +100,8 @@ func describeSkew(skew time.Duration) string {
 // noteSkew warns of a clock that goes wrong before its requests are refused, or explains that they are.
 func (s *Store) noteSkew(err error) error {
 	skew := s.traffic.skew()
-	var failure *Error
-	rejected := errors.As(err, &failure) && strings.Contains(failure.Status, "RequestTimeTooSkewed")
 	switch {
-	case rejected && skew.Abs() > skewNoted:
+	case codeOf(err) == codeSkewed && skew.Abs() > skewNoted:
 		return &skewError{err, skew}
 	case skew.Abs() > skewNoted:
 		s.logger.Warn("clock skew with the object store: requests are rejected once it reaches 15 minutes; synchronize the "+
@@ -143,13 +115,12 @@ func (s *Store) noteSkew(err error) error {
 func (s *Store) advice(err error) string {
 	var region *regionError
 	var failure *Error
-	var skew *skewError
 	var missingHost *net.DNSError
 	styled := s.s3 != nil && !s.s3.config.PathStyle && s.s3.config.Endpoint != ""
 	switch {
 	case errors.As(err, &region):
 		return fmt.Sprintf("; set region=%s in the store's URL (firn.object.store)", region.expected)
-	case errors.As(err, &skew):
+	case codeOf(err) == codeSkewed:
 		return "; synchronize the clocks (NTP): they must differ by less than 15 minutes"
 	case styled && errors.As(err, &missingHost) && missingHost.IsNotFound:
 		return "; set path_style=true in the store's URL (firn.object.store), or give the bucket's host a DNS entry"
@@ -166,6 +137,8 @@ func (s *Store) advice(err error) string {
 				"minio:// instead of s3://"
 		}
 		return text
+	case isExpired(codeOf(err)):
+		return "; renew the credentials and their session token (AWS_SESSION_TOKEN, " + s.credentialSources() + ")"
 	case StatusOf(err) == statusCredentials:
 		return "; set " + s.credentialSources()
 	case StatusOf(err) == statusNoBucket:

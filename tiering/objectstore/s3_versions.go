@@ -1,10 +1,13 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -23,7 +26,7 @@ func (s *S3) ListVersions(ctx context.Context, prefix string, visit func(Version
 		return visitErr == nil
 	}
 	if status, err := s.sdk.versioning(ctx); err != nil || status != "" {
-		err := s.sdk.listVersions(ctx, prefix, see)
+		err := s.listVersions(ctx, prefix, see)
 		if err != nil && (status != "" || s.statusOf(err) != http.StatusNotImplemented) {
 			return needs("s3:ListBucketVersions", s.failure(ctx, OpList, prefix, err))
 		}
@@ -43,6 +46,78 @@ func (s *S3) ListVersions(ctx context.Context, prefix string, visit func(Version
 	return visitErr
 }
 
+// versionPage is a page of versions in Amazon's or Google's format. Google has a header that selects Amazon's, but is
+// reported to reject it in a request with Amazon's signature.
+type versionPage struct {
+	XMLName                          xml.Name
+	EncodingType                     string
+	IsTruncated                      bool
+	NextKeyMarker                    string
+	NextVersionIDMarker              string `xml:"NextVersionIdMarker"`
+	NextMarker, NextGenerationMarker string
+	Version, DeleteMarker            []struct {
+		Key, Generation string
+		ID              string `xml:"VersionId"`
+		IsLatest        *bool
+	}
+	Contents []struct{} // of a store that lists objects instead
+}
+
+func (p *versionPage) decode(key string) (string, error) {
+	if p.EncodingType != "url" {
+		return key, nil
+	}
+	return url.QueryUnescape(key)
+}
+
+// each visits the entries, and reports whether visit wants more. A delete marker is never current.
+func (p *versionPage) each(visit func(version Version, current bool) bool) (bool, error) {
+	if len(p.Contents) > 0 {
+		return false, &responseError{storeAnswer{status: http.StatusNotImplemented, message: "it does not list versions"}}
+	}
+	if !strings.HasPrefix(p.XMLName.Local, "List") {
+		return false, fmt.Errorf("the response is <%s> instead of a listing: %w", p.XMLName.Local, errMisbehaves)
+	}
+	for i, entry := range append(p.Version, p.DeleteMarker...) {
+		key, err := p.decode(entry.Key)
+		version := Version{Key: key, ID: cmp.Or(entry.ID, entry.Generation), Generation: entry.ID == ""}
+		current := entry.IsLatest == nil || *entry.IsLatest
+		if i >= len(p.Version) {
+			version.Kind, current = DeleteMarker, false
+		}
+		if err != nil || !visit(version, current) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// listVersions reads all pages, until visit returns false.
+func (s *S3) listVersions(ctx context.Context, prefix string, visit func(version Version, current bool) bool) error {
+	for query := (url.Values{"versions": {""}, "prefix": {prefix}, "encoding-type": {"url"}}); ; {
+		var page versionPage
+		if err := s.request(ctx, http.MethodGet, "", query, &page); err != nil {
+			return err
+		}
+		if more, err := page.each(visit); !more || !page.IsTruncated {
+			return err
+		}
+		keyName, idName := "key-marker", "version-id-marker"
+		if page.NextKeyMarker == "" {
+			keyName, idName = "marker", "generation-marker"
+		}
+		id := cmp.Or(page.NextVersionIDMarker, page.NextGenerationMarker)
+		key, err := page.decode(cmp.Or(page.NextKeyMarker, page.NextMarker))
+		if err != nil || key == "" || key == query.Get(keyName) && id == query.Get(idName) {
+			return fmt.Errorf("a truncated listing has no new marker: %w", errMisbehaves)
+		}
+		query.Set(keyName, key)
+		if query.Del(idName); id != "" {
+			query.Set(idName, id)
+		}
+	}
+}
+
 // DeleteVersion implements Versions.
 func (s *S3) DeleteVersion(ctx context.Context, version Version) error {
 	if version.ID == "" { // the request would delete the current object
@@ -51,12 +126,16 @@ func (s *S3) DeleteVersion(ctx context.Context, version Version) error {
 	if version.Kind == UnfinishedUpload {
 		return needs("s3:AbortMultipartUpload", s.abortUpload(ctx, version.Key, version.ID))
 	}
-	err := s.sdk.deleteVersion(ctx, version.Key, version.ID)
+	query := url.Values{"versionId": {version.ID}}
+	if version.Generation {
+		query = url.Values{"generation": {version.ID}}
+	}
+	err := s.request(ctx, http.MethodDelete, version.Key, query, nil)
 	if err == nil || s.isAlreadyGone(err) {
 		return nil
 	}
 	// Stores have no common code for a lock.
-	said := s.sdk.answer(err)
+	said := s.answer(err)
 	text := strings.ToLower(said.message)
 	if strings.Contains(text, "object lock") || strings.Contains(text, "worm protected") {
 		return &Error{Operation: OpDelete, Bucket: s.name(), Key: version.Key, Status: statusText(said.status, said.code),

@@ -20,9 +20,6 @@ type sdk interface {
 	deleteObject(ctx context.Context, key string) error
 	// deleteObjects tells of the keys that could not be deleted.
 	deleteObjects(ctx context.Context, keys []string) ([]undeleted, error)
-	// listVersions reads all pages, until visit returns false. A delete marker is never current.
-	listVersions(ctx context.Context, prefix string, visit func(version Version, current bool) bool) error
-	deleteVersion(ctx context.Context, key, id string) error
 
 	// createUpload begins an upload. The object will tell its name, where the store keeps such things.
 	createUpload(ctx context.Context, key, name, class string, checksums bool) (id string, err error)
@@ -33,7 +30,8 @@ type sdk interface {
 
 	createBucket(ctx context.Context, region string) error
 	versioning(ctx context.Context) (status string, err error)
-	lifecycle(ctx context.Context) ([]lifecycleRule, error)
+	// endpoint returns where the library sends requests for the bucket. It sends none.
+	endpoint(ctx context.Context) (bucketEndpoint, error)
 
 	// answer finds what the store has answered in an error of the methods above.
 	answer(err error) storeAnswer
@@ -106,13 +104,4 @@ type uploadPage struct {
 	uploads []pendingUpload
 	more    bool
 	cursor  uploadCursor
-}
-
-// lifecycleRule is what a bucket does with its objects by itself. Rules that are off are not listed, nor those for
-// objects with certain tags, since ours have none.
-type lifecycleRule struct {
-	name, prefix string
-	expires      bool // objects are removed
-	archives     bool // objects are moved to where they may not be readable at once
-	aborts       bool // multipart uploads under way are given up
 }

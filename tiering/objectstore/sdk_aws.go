@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
+	"github.com/aws/smithy-go/auth"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
@@ -43,7 +45,7 @@ func newAWS(cfg S3Config, credentials *credentialCache) *awsSDK {
 			found, err := credentials.get(ctx)
 			return aws.Credentials{AccessKeyID: found.id, SecretAccessKey: found.secret, SessionToken: found.token}, err
 		}),
-		HTTPClient: &http.Client{Transport: cfg.Transport, CheckRedirect: noRedirect},
+		HTTPClient: &http.Client{Transport: regionInHeader{cfg.Transport}, CheckRedirect: noRedirect},
 		Retryer:    aws.NopRetryer{},
 		// Checksums are declared where they are known. The SDK's own would be trailers, which stores refuse on plain HTTP
 		// and some altogether; what is read is checked against the object's own checksums.
@@ -99,11 +101,36 @@ func loadAWS(ctx context.Context, region string, client *awshttp.BuildableClient
 	found := surroundings{region: loaded.Region, endpoint: aws.ToString(service.BaseEndpoint),
 		fips:      service.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
 		dualStack: service.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled,
-		fetch:     func(ctx context.Context) (credentials, error) { return retrieve(ctx, loaded.Credentials) }}
+		fetch:     awsCredentials(loaded.Credentials, options)}
 	if own, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok {
 		found.roots = own.GetTransport().TLSClientConfig.RootCAs
 	}
 	return found, nil
+}
+
+// awsCredentials fetches from a provider. The library reads the keys of a profile only once, so a provider that depends
+// on them is created again for each fetch.
+func awsCredentials(provider aws.CredentialsProvider, options []func(*config.LoadOptions) error) fetchCredentials {
+	if !usesProfileKeys(provider) {
+		return func(ctx context.Context) (credentials, error) { return retrieve(ctx, provider) }
+	}
+	return func(ctx context.Context) (credentials, error) {
+		loaded, err := config.LoadDefaultConfig(ctx, options...)
+		if err != nil {
+			return credentials{}, fmt.Errorf("read the AWS configuration: %w", err)
+		}
+		if !usesProfileKeys(loaded.Credentials) { // a file that is being replaced must not switch to the machine's role
+			return credentials{}, errors.New("the AWS profile no longer has keys: restore them, or restart the process")
+		}
+		found, err := retrieve(ctx, loaded.Credentials)
+		found.fromFile = true
+		return found, err
+	}
+}
+
+func usesProfileKeys(provider aws.CredentialsProvider) bool {
+	chain, ok := provider.(aws.CredentialProviderSource)
+	return ok && slices.Contains(chain.ProviderSources(), aws.CredentialSourceProfile)
 }
 
 // retrieve gets new credentials.
@@ -332,70 +359,22 @@ func (a *awsSDK) versioning(ctx context.Context) (string, error) {
 	return string(output.Status), nil
 }
 
-func (a *awsSDK) listVersions(ctx context.Context, prefix string, visit func(Version, bool) bool) error {
-	input := &s3.ListObjectVersionsInput{Bucket: &a.bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
-	for {
-		page, err := a.client.ListObjectVersions(ctx, input)
-		if err != nil {
-			return err
+func (a *awsSDK) endpoint(ctx context.Context) (bucketEndpoint, error) {
+	options := a.client.Options()
+	resolved, err := options.EndpointResolverV2.ResolveEndpoint(ctx, s3.EndpointParameters{
+		Bucket: &a.bucket, Region: &options.Region, Endpoint: options.BaseEndpoint, ForcePathStyle: &options.UsePathStyle,
+		UseFIPS:      new(options.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled),
+		UseDualStack: new(options.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled),
+	})
+	found := bucketEndpoint{url: resolved.URI, service: "s3", region: options.Region}
+	schemes, _ := auth.GetAuthOptions(&resolved.Properties)
+	for _, scheme := range schemes {
+		if region, ok := smithyhttp.GetSigV4SigningRegion(&scheme.SignerProperties); ok {
+			found.region = region
+			found.service, _ = smithyhttp.GetSigV4SigningName(&scheme.SignerProperties)
 		}
-		for _, v := range page.Versions {
-			key, err := decodeKey(v.Key, page.EncodingType)
-			if err != nil || !visit(Version{key, aws.ToString(v.VersionId), Noncurrent}, v.IsLatest == nil || *v.IsLatest) {
-				return err
-			}
-		}
-		for _, marker := range page.DeleteMarkers {
-			key, err := decodeKey(marker.Key, page.EncodingType)
-			if err != nil || !visit(Version{key, aws.ToString(marker.VersionId), DeleteMarker}, false) {
-				return err
-			}
-		}
-		next, err := decodeKey(page.NextKeyMarker, page.EncodingType)
-		if err != nil || !aws.ToBool(page.IsTruncated) {
-			return err
-		}
-		if next == "" {
-			return fmt.Errorf("a truncated listing has no marker: %w", errMisbehaves)
-		}
-		input.KeyMarker, input.VersionIdMarker = &next, orNil(aws.ToString(page.NextVersionIdMarker))
 	}
-}
-
-func (a *awsSDK) deleteVersion(ctx context.Context, key, id string) error {
-	_, err := a.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &a.bucket, Key: &key, VersionId: &id})
-	return err
-}
-
-func (a *awsSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {
-	output, err := a.client.GetBucketLifecycleConfiguration(ctx,
-		&s3.GetBucketLifecycleConfigurationInput{Bucket: &a.bucket})
-	if err != nil {
-		return nil, err
-	}
-	var rules []lifecycleRule
-	for _, rule := range output.Rules {
-		filter := rule.Filter
-		if rule.Status != types.ExpirationStatusEnabled ||
-			filter != nil && (filter.Tag != nil || filter.And != nil && len(filter.And.Tags) > 0) {
-			continue
-		}
-		found := lifecycleRule{name: aws.ToString(rule.ID), aborts: rule.AbortIncompleteMultipartUpload != nil}
-		for _, transition := range rule.Transitions {
-			found.archives = found.archives || mayArchive(string(transition.StorageClass))
-		}
-		found.prefix = aws.ToString(rule.Prefix) //nolint:staticcheck // old rules have their prefix there, and stay
-		if filter != nil && filter.Prefix != nil {
-			found.prefix = *filter.Prefix
-		} else if filter != nil && filter.And != nil {
-			found.prefix = aws.ToString(filter.And.Prefix)
-		}
-		if expires := rule.Expiration; expires != nil {
-			found.expires = aws.ToInt32(expires.Days) > 0 || expires.Date != nil
-		}
-		rules = append(rules, found)
-	}
-	return rules, nil
+	return found, err
 }
 
 func (a *awsSDK) answer(err error) storeAnswer {
@@ -408,7 +387,7 @@ func (a *awsSDK) answer(err error) storeAnswer {
 	if errors.As(err, &response) {
 		found.status = response.HTTPStatusCode()
 		if response.HTTPResponse() != nil {
-			found.region = response.HTTPResponse().Header.Get("X-Amz-Bucket-Region")
+			found.region = response.HTTPResponse().Header.Get(regionHeader)
 		}
 	}
 	if found.code == strconv.Itoa(found.status) || found.code == statusName(found.status) {

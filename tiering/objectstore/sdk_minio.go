@@ -13,6 +13,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
@@ -24,6 +25,7 @@ import (
 type minioSDK struct {
 	client     *minio.Core
 	bucket     string
+	region     string
 	encryption encryption
 }
 
@@ -50,7 +52,7 @@ func newMinio(cfg S3Config, credentials *credentialCache) (*minioSDK, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the object store's endpoint %s: %w", cfg.Endpoint, err)
 	}
-	return &minioSDK{client: client, bucket: cfg.Bucket, encryption: cfg.encryption}, nil
+	return &minioSDK{client: client, bucket: cfg.Bucket, region: cfg.Region, encryption: cfg.encryption}, nil
 }
 
 // minioProvider shows MinIO's library the credentials there are. The library calls one method at a time.
@@ -66,7 +68,7 @@ func (p *minioProvider) RetrieveWithCredContext(cc *miniocredentials.CredContext
 	}
 	found, _, usable := p.credentials.look()
 	var err error
-	if !usable {
+	if !usable || found.fromFile {
 		found, err = p.credentials.get(ctx)
 	}
 	p.given = found
@@ -81,8 +83,8 @@ func (p *minioProvider) Retrieve() (miniocredentials.Value, error) {
 // IsExpired implements miniocredentials.Provider. The library has every request wait while it retrieves credentials, so
 // it gets those that are good as they are: renewing has them renewed before their end.
 func (p *minioProvider) IsExpired() bool {
-	current, _, usable := p.credentials.look()
-	return !usable || current != p.given
+	current, fresh, usable := p.credentials.look()
+	return !usable || current != p.given || current.fromFile && !fresh // reading a file is quick
 }
 
 // renewing has credentials renewed when they are due, by the first request that comes by. The others go on.
@@ -109,6 +111,7 @@ const placeholderKey = "YOUR-ACCESS-KEY-HERE"
 // is left alone where AWS_EC2_METADATA_DISABLED says so, as by Amazon's tools.
 func minioCredentials(transport http.RoundTripper) fetchCredentials {
 	client := &http.Client{Transport: transport, Timeout: credentialsRequestTimeout}
+	var file miniocredentials.Provider // that has had keys; the cache runs one fetch at a time
 	return func(ctx context.Context) (credentials, error) {
 		providers := []miniocredentials.Provider{
 			&miniocredentials.EnvMinio{}, &miniocredentials.EnvAWS{},
@@ -119,12 +122,18 @@ func minioCredentials(transport http.RoundTripper) fetchCredentials {
 		if elsewhere != "" || !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 			providers = append(providers, &miniocredentials.IAM{Client: client})
 		}
+		if file != nil { // a file that is being replaced must not switch to the machine's role
+			providers = []miniocredentials.Provider{file}
+		}
 		var failures error
 		for _, provider := range providers {
 			found, err := provider.RetrieveWithCredContext(&miniocredentials.CredContext{Client: client, Context: ctx})
 			if err == nil && found.AccessKeyID != "" && found.SecretAccessKey != "" && found.AccessKeyID != placeholderKey {
+				if found.Expiration.IsZero() && readsFile(ctx, provider) {
+					file = provider
+				}
 				return credentials{id: found.AccessKeyID, secret: found.SecretAccessKey, token: found.SessionToken,
-					expires: found.Expiration}, nil
+					expires: found.Expiration, fromFile: file != nil}, nil
 			}
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				failures = err // the last one is that of the role, which is the one that may come back
@@ -138,6 +147,16 @@ func minioCredentials(transport http.RoundTripper) fetchCredentials {
 		}
 		return credentials{}, errNoCredentials
 	}
+}
+
+func readsFile(ctx context.Context, provider miniocredentials.Provider) bool {
+	switch provider.(type) {
+	case *miniocredentials.FileMinioClient:
+		return true
+	case *profileProvider:
+		return len(credentialProcess(ctx)) == 0
+	}
+	return false
 }
 
 // hashed is the payload's hash for the signature, or nothing where a checksum covers it: then it is not signed.
@@ -329,48 +348,14 @@ func (m *minioSDK) versioning(ctx context.Context) (string, error) {
 	return found.Status, err
 }
 
-func (m *minioSDK) listVersions(ctx context.Context, prefix string, visit func(Version, bool) bool) error {
-	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}
-	for object := range m.client.ListObjectsIter(ctx, m.bucket, options) {
-		version := Version{Key: object.Key, ID: object.VersionID}
-		if object.IsDeleteMarker {
-			version.Kind = DeleteMarker
-		}
-		if object.Err != nil || !visit(version, object.IsLatest && !object.IsDeleteMarker) {
-			return object.Err
-		}
-	}
-	return ctx.Err() // the library does not report it
-}
-
-func (m *minioSDK) deleteVersion(ctx context.Context, key, id string) error {
-	return m.client.RemoveObject(ctx, m.bucket, key, minio.RemoveObjectOptions{VersionID: id})
-}
-
-func (m *minioSDK) lifecycle(ctx context.Context) ([]lifecycleRule, error) {
-	found, err := m.client.GetBucketLifecycle(ctx, m.bucket)
+func (m *minioSDK) endpoint(ctx context.Context) (bucketEndpoint, error) {
+	// Only a presigned URL reveals the regional host that the library chooses for Amazon S3.
+	signed, err := m.client.Presign(ctx, http.MethodGet, m.bucket, "", time.Second, nil)
 	if err != nil {
-		return nil, err
+		return bucketEndpoint{}, err
 	}
-	var rules []lifecycleRule
-	for _, rule := range found.Rules {
-		if rule.Status != "Enabled" || !rule.RuleFilter.Tag.IsEmpty() || len(rule.RuleFilter.And.Tags) > 0 {
-			continue
-		}
-		prefix := rule.Prefix
-		for _, other := range []string{rule.RuleFilter.Prefix, rule.RuleFilter.And.Prefix} {
-			if other != "" {
-				prefix = other
-			}
-		}
-		rules = append(rules, lifecycleRule{
-			name: rule.ID, prefix: prefix,
-			expires:  !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull() || rule.AllVersionsExpiration.Days > 0,
-			archives: mayArchive(rule.Transition.StorageClass),
-			aborts:   rule.AbortIncompleteMultipartUpload.DaysAfterInitiation > 0,
-		})
-	}
-	return rules, nil
+	signed.RawQuery = ""
+	return bucketEndpoint{url: *signed, service: "s3", region: m.region}, nil
 }
 
 func (m *minioSDK) answer(err error) storeAnswer {

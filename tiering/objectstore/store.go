@@ -38,6 +38,7 @@ type Store struct {
 	limiter *Limiter
 	folder  string
 	rights  string      // what whoever uses it needs to be allowed to do, for messages
+	guest   bool        // opened by OpenAsGuest
 	s3      *S3         // nil if the bucket is another kind
 	traffic *traffic    // nil likewise
 	closer  io.Closer   // nil if there is nothing to close
@@ -108,18 +109,19 @@ func (s *Store) Probe(ctx context.Context) error { return s.probeWithin(ctx, sta
 
 // probeWithin is Probe of a store that may take so long to answer at all.
 func (s *Store) probeWithin(ctx context.Context, patience time.Duration) error {
-	err := s.noteSkew(s.probe(ctx, patience))
+	prefix := fmt.Sprintf("probe/%016x", s.retrier.random())
+	err := s.noteSkew(s.probe(ctx, prefix, patience))
 	if err != nil {
 		return fmt.Errorf("probe the object store %s: %w%s", s.place, err, s.advice(err))
 	}
 	if s.s3 != nil {
-		s.s3.noteRules(ctx, s.folder, s.logger)
+		s.warnOfLimits(ctx, prefix)
 	}
 	s.probed.Store(true)
 	return nil
 }
 
-func (s *Store) probe(ctx context.Context, patience time.Duration) error {
+func (s *Store) probe(ctx context.Context, prefix string, patience time.Duration) error {
 	if s.s3 != nil {
 		if err := s.s3.ensureBucket(ctx, s.folder, patience, s.logger); err != nil {
 			return err
@@ -130,8 +132,7 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 			return s.directory.failure(OpList, "", err)
 		}
 	}
-	key, content := fmt.Sprintf("probe/%016x", s.retrier.random()), []byte("firn was here")
-	inParts := key + "-in-parts"
+	key, inParts, content := prefix+"-whole", prefix+"-in-parts", []byte("firn was here")
 	if err := s.probePut(ctx, key, content); err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	if err := s.probeRead(ctx, key, content); err != nil {
 		return err
 	}
-	if err := s.probeClass(ctx, key+"-in-class", content); err != nil {
+	if err := s.probeClass(ctx, prefix+"-in-class", content); err != nil {
 		return err
 	}
 	created, err := s.Bucket.PutIfAbsent(ctx, key, []byte("firn was here again"))
@@ -150,8 +151,6 @@ func (s *Store) probe(ctx context.Context, patience time.Duration) error {
 	}
 	if created && s.s3 != nil {
 		s.s3.conditional.Store(false)
-		s.logger.Warn("object store ignores If-None-Match: claims are not safe against concurrent writers",
-			"bucket", s.place)
 	}
 	if err := s.Bucket.Delete(ctx, key, inParts); err != nil {
 		return err

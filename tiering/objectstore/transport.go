@@ -62,6 +62,14 @@ type traffic struct {
 	heavy    *heavy.Budget          // to make a request is a step, and to read its answer another
 	requests *prometheus.CounterVec // by kind of request
 	clock    atomic.Int64           // the store's clock less ours, in nanoseconds, as of the last answer
+	server   atomic.Int32           // the product that a response has named last
+}
+
+func (t *traffic) product() product {
+	if t == nil {
+		return unknownProduct
+	}
+	return product(t.server.Load())
 }
 
 // skew is how far the store's clock is ahead of ours; it is good to a second or two, and 0 while nothing is known.
@@ -86,6 +94,9 @@ func (t *traffic) RoundTrip(request *http.Request) (*http.Response, error) {
 	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 		t.clock.Store(int64(time.Until(date)))
 	}
+	if named := productOf(response.Header); named != unknownProduct {
+		t.server.Store(int32(named))
+	}
 	return response, nil
 }
 
@@ -104,7 +115,8 @@ func requestKind(request *http.Request) string {
 		return "list_objects"
 	case query.Has("delete"):
 		return "delete_objects"
-	case query.Has("versioning"), query.Has("lifecycle"), query.Has("location"):
+	case query.Has("versioning"), query.Has("lifecycle"), query.Has("location"), query.Has("replication"),
+		query.Has("intelligent-tiering"):
 		return "get_bucket"
 	}
 	return strings.ToLower(request.Method) + "_object"

@@ -24,6 +24,8 @@ type Versions interface {
 type Version struct {
 	Key, ID string
 	Kind    VersionKind
+	// Generation says that ID is a generation of Google Cloud Storage.
+	Generation bool
 }
 
 // VersionKind says what a Version is.

@@ -1,0 +1,62 @@
+package objectstore
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// eachScheme runs a test in fake time for both libraries. The stand-in is their only transport.
+func eachScheme(t *testing.T, test func(t *testing.T, location string, network *standIn)) {
+	for _, scheme := range []string{schemeS3, schemeMinio} {
+		t.Run(scheme, func(t *testing.T) {
+			setCredentials(t)
+			synctest.Test(t, func(t *testing.T) { test(t, scheme+"://bucket/own?endpoint=http://store:9000", newStandIn(t)) })
+		})
+	}
+}
+
+func TestARotatedCredentialsFileIsReadAgain(t *testing.T) {
+	eachScheme(t, func(t *testing.T, location string, network *standIn) {
+		file := filepath.Join(t.TempDir(), "credentials")
+		t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file)
+		t.Setenv("AWS_ACCESS_KEY_ID", "")
+		t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+		var valid, code string
+		rotate := func(id, codeForOthers string) {
+			valid, code = id, codeForOthers
+			if err := os.WriteFile(file, []byte("[default]\naws_secret_access_key=s\naws_access_key_id="+id), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		network.intercept = func(request *http.Request, _ []byte) *http.Response {
+			if !strings.Contains(request.Header.Get("Authorization"), "="+valid+"/") {
+				return rejection(403, code, "wrong key")
+			}
+			return nil
+		}
+		rotate("first", "AccessDenied")
+		store, _ := mustOpen(t, location, network)
+		put := func(when string) {
+			if err := putString(t.Context(), store, "key", "text"); err != nil {
+				t.Errorf("%s: %v", when, err)
+			}
+		}
+		rotate("second", "ExpiredToken")
+		put("after the token has expired")
+		rotate("third", "AccessDenied")
+		time.Sleep(rereadInterval)
+		put("after the key was revoked")
+
+		os.Remove(file)
+		t.Setenv("AWS_ACCESS_KEY_ID", "another-identity")
+		t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
+		time.Sleep(rereadInterval)
+		put("without the file")
+		put("without the file, again")
+	})
+}

@@ -1,0 +1,119 @@
+package objectstore
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// warnOfLimits logs what weakens a guarantee in this bucket. probed is the prefix of the probe's deleted objects.
+func (s *Store) warnOfLimits(ctx context.Context, probed string) {
+	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
+	defer cancel()
+	if !s.CreatesAtomically() {
+		s.warn("object store rejects or ignores If-None-Match: without conditional writes, two restores or clones that " +
+			"start together can both change the bucket, and Iceberg tables need a catalog")
+	}
+	var unread []string
+	check := func(permission string, err error) {
+		if s.s3.isUnread(err) {
+			unread = append(unread, permission)
+		}
+	}
+	check("s3:GetLifecycleConfiguration", s.warnOfLifecycle(ctx))
+	tiers, err := s.s3.archiveTiers(ctx, s.folder)
+	if s.traffic.product() == amazonS3 { // the policies of other stores lack this action
+		check("s3:GetIntelligentTieringConfiguration", err)
+	}
+	for _, id := range tiers {
+		s.warn("bucket moves Intelligent-Tiering objects to an archive tier, where firn cannot read them: delete the "+
+			"configuration", "configuration", id)
+	}
+	versioning, err := s.s3.sdk.versioning(ctx)
+	check("s3:GetBucketVersioning", err)
+	if versioning == versioningEnabled {
+		s.warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule " +
+			"removes noncurrent versions")
+	}
+	if s.guest { // an export needs neither these permissions nor erasure
+		return
+	}
+	copies, err := s.keptCopies(ctx)
+	check("s3:GetReplicationConfiguration", err)
+	for _, kept := range copies {
+		s.warn("object store may keep copies that an erasure cannot delete", "copies", kept)
+	}
+	if len(unread) > 0 {
+		s.warn("failed to read bucket settings, so harmful ones cause no warning", "needs", strings.Join(unread, ", "))
+	}
+	if versioning != "" {
+		if _, err := Purge(ctx, s.Bucket, probed, nil); err != nil {
+			s.warn("failed to delete old object versions: an erasure would wait until that is possible", "err", err)
+		}
+	}
+}
+
+func (s *Store) warn(message string, args ...any) {
+	s.logger.With("bucket", s.label).Warn(message, args...)
+}
+
+func (s *Store) warnOfLifecycle(ctx context.Context) error {
+	rules, err := s.s3.lifecycleRules(ctx, s.folder)
+	for _, rule := range rules {
+		warn := func(effect string) {
+			s.warn("bucket lifecycle rule "+effect, "rule", rule.ID, "prefix", strings.Join(rule.prefixes(), ", "))
+		}
+		if rule.expires() {
+			warn("deletes objects: DATA WILL BE LOST; set retention on topics instead")
+		}
+		if slices.ContainsFunc(rule.Classes, mayArchive) {
+			warn("moves objects to another storage class: firn cannot read objects in archive classes")
+		}
+		if rule.AbortDays > 0 {
+			warn("aborts multipart uploads: an upload that takes longer is restarted")
+		}
+	}
+	return err
+}
+
+// CopyKeeper is implemented by Store, and by the wrappers that an erasure uses.
+type CopyKeeper interface {
+	KeptCopies(ctx context.Context) []string
+}
+
+// KeptCopies describes where a bucket's store may keep data after Delete and Purge.
+func KeptCopies(ctx context.Context, bucket Bucket) []string {
+	if keeper, ok := bucket.(CopyKeeper); ok {
+		return keeper.KeptCopies(ctx)
+	}
+	return nil
+}
+
+// KeptCopies reads the bucket's settings again, because they may have changed since the probe.
+func (s *Store) KeptCopies(ctx context.Context) []string {
+	if s.s3 == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
+	defer cancel()
+	copies, err := s.keptCopies(ctx)
+	if s.s3.isUnread(err) {
+		copies = append(copies, "replicas of the bucket, if it has any: its replication rules could not be read")
+	}
+	if s.traffic.product() == unknownProduct {
+		copies = append(copies, "the object store, if it delays deletions or keeps deleted objects for recovery")
+	}
+	return copies
+}
+
+// keptCopies returns the known copies, also with an error.
+func (s *Store) keptCopies(ctx context.Context) (copies []string, err error) {
+	replicas, err := s.s3.replicas(ctx, s.folder)
+	for _, bucket := range replicas {
+		copies = append(copies, "bucket "+bucket+", to which the store replicates objects")
+	}
+	if kept := s.traffic.product().keptCopies(); kept != "" {
+		copies = append(copies, kept)
+	}
+	return copies, err
+}
