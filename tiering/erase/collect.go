@@ -47,7 +47,13 @@ func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreache
 		left, err = c.collectNamesake(ctx, e, e.Namesakes[i])
 		unreached = append(unreached, left...)
 	}
-	return unreached, err
+	if err != nil {
+		return nil, err
+	}
+	if table := tableOf(img, e); table != "" { // its store may be another one, which only the export process opens
+		unreached = append(unreached, "the store of table "+table+", if it replicates files or keeps deleted ones")
+	}
+	return append(unreached, objectstore.KeptCopies(ctx, c.options.Bucket)...), nil
 }
 
 func mayHaveCovered(e *image.Erasure, key segment.Key, own kafka.UUID) bool {

@@ -19,7 +19,10 @@ type guarded struct {
 	guard *Guard
 }
 
-var _ objectstore.Versions = guarded{}
+var (
+	_ objectstore.Versions   = guarded{}
+	_ objectstore.CopyKeeper = guarded{}
+)
 
 func (b guarded) Put(
 	ctx context.Context, key string, body io.ReaderAt, size int64, options objectstore.PutOptions,
@@ -72,4 +75,8 @@ func (b guarded) DeleteVersion(ctx context.Context, version objectstore.Version)
 		return err
 	}
 	return objectstore.VersionsOf(b.Bucket).DeleteVersion(ctx, version)
+}
+
+func (b guarded) KeptCopies(ctx context.Context) []string {
+	return objectstore.KeptCopies(ctx, b.Bucket)
 }
