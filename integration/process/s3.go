@@ -36,7 +36,7 @@ type S3 struct {
 	running *running
 }
 
-// ServeS3 starts an S3 server with one bucket, and a user who has the policy of docs/guides/tiered-storage.md for the
+// ServeS3 starts an S3 server with one bucket, and a user who has the policy of docs/guides/object-stores.md for the
 // prefix "firn".
 func ServeS3(t testing.TB, bucket string) *S3 {
 	t.Helper()

@@ -38,10 +38,10 @@ type statement struct {
 	Resource  string
 }
 
-// policiesOfThePage reads the JSON blocks of docs/guides/tiered-storage.md.
+// policiesOfThePage reads the JSON blocks of docs/guides/object-stores.md.
 func policiesOfThePage(t testing.TB, bucket string) (policies []policy) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "tiered-storage.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "object-stores.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ import (
 func TestThePoliciesOfThePageAreEnough(t *testing.T) {
 	policies := policiesOfThePage(t, testBucket)
 	if len(policies) != 2 {
-		t.Fatalf("docs/guides/tiered-storage.md has %d policies, want one for a node and one for readers", len(policies))
+		t.Fatalf("docs/guides/object-stores.md has %d policies, want one for a node and one for readers", len(policies))
 	}
 	s3 := ServeS3(t, testBucket)
 	setS3Environment(t, s3)
