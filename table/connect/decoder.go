@@ -37,6 +37,8 @@ type Event struct {
 	LSN int64
 	// Row and Key are what the schemas of a change event say about its table. They may be nil.
 	Row, Key *Shape
+	// KeySchema is equal for keys with the same schema, and nil for a key without one.
+	KeySchema any
 	// KeyZeros are the members of keys that mean the same as their absence. Each is the quoted names of its path,
 	// followed by its value. A decoder never removes one.
 	KeyZeros map[string]bool
@@ -168,7 +170,7 @@ func (d *Decoder) decodeKey() error {
 		d.key.Reset()
 		d.plain = s.appendPlain(d.plain[:0], payload)
 		_ = json.Compact(&d.key, d.plain) // it is valid
-		*key, d.event.key = d.key.Bytes(), s
+		*key, d.event.key, d.event.KeySchema = d.key.Bytes(), s, s
 	}
 	return nil
 }

@@ -26,27 +26,28 @@ func (e *Export) countOther(ctx context.Context, plan *Plan) error {
 		return nil
 	}
 	if _, unreadable := datafile.Columns(t.loaded.Schema().Fields); unreadable != nil {
-		e.note("earlier values in the column other are not counted, because %s", unreadable)
-	} else if err := t.recount(ctx, plan, other); err != nil && !errors.Is(err, errStale) { // the next run tries again
+		e.warn("earlier values in the column other are not counted, because %s", unreadable)
+	} else if err := e.recount(ctx, plan, other); err != nil && !errors.Is(err, errStale) { // the next run tries again
 		return fmt.Errorf("%w: count the values in the column other: %w", ErrMaintenance, err)
 	}
 	return nil
 }
 
-func (t *Table) recount(ctx context.Context, plan *Plan, other *columns.Column) error {
+func (e *Export) recount(ctx context.Context, plan *Plan, other *columns.Column) error {
+	t := e.Table
 	live, err := liveFilesOf(ctx, t.loaded)
 	if err != nil {
 		return err
 	}
 	slices.Reverse(live.data) // types drift, so the newest files have the most
-	room, whole := int64(maxCountedBytes), true
+	room, skipped := min(maxCountedBytes, plan.Layout.rewriteBytes()), int64(0)
 	files := live.where(func(f *iceberg.DataFile) bool {
 		if f.NullCounts[other.ID] >= f.Rows {
 			return false
 		}
 		if _, err := t.loaded.Storage.Key(f.Path); err != nil || !f.Plain() || room <= 0 || slices.ContainsFunc(
 			live.deletes[f.Path], func(d iceberg.DataFile) bool { return d.Content == iceberg.EqualityDeletes }) {
-			whole = false
+			skipped++
 			return false
 		}
 		room -= f.Size
@@ -56,10 +57,14 @@ func (t *Table) recount(ctx context.Context, plan *Plan, other *columns.Column) 
 	if _, err := count.Survey(ctx, t.loaded, files, live.deletes, nil); err != nil {
 		return err
 	}
-	if more := valuesIn(count.Misfits) - valuesIn(MisfitsOf(t.loaded)); more > 0 || more < 0 && whole {
+	if more := valuesIn(count.Misfits) - valuesIn(MisfitsOf(t.loaded)); more > 0 || more < 0 && skipped == 0 {
 		if err := t.commitReplacement(ctx, &replacement{repair: count}); err != nil {
 			return err
 		}
+	}
+	if skipped > 0 {
+		e.warn("earlier values in the column other are not counted in %s, so the table may be incomplete: query that "+
+			"column, or repair the table with --type-changes rewrite", counted(skipped, "file"))
 	}
 	mark := repairMark{t.loaded.Current().SequenceNumber, countedOnly}
 	table, err := iceberg.WithProperties(ctx, t.Catalog, t.loaded, map[string]string{keyRepaired: mark.String()})

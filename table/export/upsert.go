@@ -61,6 +61,8 @@ type upsertJob struct {
 	records int64   // of the current range
 	sparse  []Range // those that had fewer records than offsets
 
+	repartitioned bool // the topic has more partitions than at the last commit
+
 	next          int64 // the offset after the last record of the current range
 	transactional bool  // the last batch is, so a marker may follow
 }
@@ -87,6 +89,7 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	if err == nil {
 		err = u.checkSample()
 	}
+	u.checkKeyFields()
 	gaps := u.totals.Gaps
 	if u.totals.Add(Totals{Misfits: u.changes.TakeMisfits()}); err == nil {
 		err = u.checkCompaction(ctx, current)
@@ -104,6 +107,7 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 			return nil, Totals{}, err
 		}
 		totals := u.totals
+		totals.Gaps = slices.Concat(totals.Gaps, u.checkKeptRows(result))
 		totals.Rows, totals.Removed, totals.Files = result.Rows, result.Removed, len(result.Add)
 		for _, file := range result.Add {
 			totals.Bytes += file.Size
@@ -141,7 +145,9 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	for _, lost := range plan.Table.Diverged {
 		options.From[lost.Partition] = lost.From
 	}
-	if u.history = u.Table.historyFile(); options.RememberRemovals || plan.Layout.Mode == ModeDebezium {
+	u.history, u.repartitioned = u.Table.historyFile(), before.plan != "" && before.partitions < plan.Partitions
+	if l := plan.Layout; options.RememberRemovals || l.Mode == ModeDebezium || l.Schema == SchemaConnect ||
+		l.Schema == SchemaRegistry {
 		if options.History, err = u.history.read(ctx); err != nil {
 			return current, err
 		}
@@ -187,6 +193,14 @@ func (u *upsertJob) checkSample() error {
 	}
 	u.Table.unsampled = missed
 	return fmt.Errorf("%w: its sample has missed a new column with a default", errStale)
+}
+
+// checkKeyFields comes before the history is written, so that a kill cannot lose the warning.
+func (u *upsertJob) checkKeyFields() {
+	if field := u.changes.NewKeyField(); field != "" {
+		u.warn("keys have the new field %q: if it was renamed or added, new records no longer replace or remove earlier "+
+			"rows. Produce those keys again, and delete the rows whose kafka_key lacks the field", field)
+	}
 }
 
 // readRanges passes the records of some ranges to u.divert, and calls done after each range.

@@ -57,11 +57,11 @@ func (f *historyFile) write(ctx context.Context, h upsert.History) error {
 	return err
 }
 
-// forgetRemovals deletes the hashes of removed keys, among which may be an erased one.
+// forgetRemovals deletes the hashes of removed keys and the fields of keys, which may come from an erased one.
 func (t *Table) forgetRemovals(ctx context.Context) error {
 	file := t.historyFile()
 	h, err := file.read(ctx)
-	if h.Removals, h.Scattered = nil, false; err != nil {
+	if h.Removals, h.Scattered, h.KeyFields = nil, false, nil; err != nil {
 		return err
 	}
 	return file.write(ctx, h)

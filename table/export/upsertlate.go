@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/typed"
+	"github.com/firnlog/firn/table/upsert"
 )
 
 const (
@@ -74,6 +75,21 @@ func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) erro
 		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
 	}
 	return nil
+}
+
+// checkKeptRows reports rows that a late run has kept although their keys may be deleted. It returns further gaps.
+func (u *upsertJob) checkKeptRows(result *upsert.Result) []Range {
+	if u.changes.MayMissVanished(u.repartitioned) {
+		u.warn("the table may keep rows of deleted keys, because an expired tombstone may have had another partition or " +
+			"key schema than its record: repeat recent deletions, and export more often than delete.retention.ms")
+	}
+	if result.Undecided == 0 {
+		return nil
+	}
+	u.warn("the table keeps %s whose keys the topic no longer has, because the log may have lost their records. If "+
+		"they were deleted instead, repeat the deletions. The affected offsets count as a gap",
+		counted(result.Undecided, "row"))
+	return u.sparse
 }
 
 // checkStarts returns errUnknownKeys if a partition's first records were deleted, as under an earlier cleanup policy.

@@ -63,12 +63,13 @@ func (s *Schemas) Decoder(ctx context.Context, options Options) *Decoder {
 // Decode returns the event of a record, which is valid until the next call. An error is the reason why the record is a
 // dead letter, unless it EndsRun.
 func (d *Decoder) Decode(record *columns.Record) (*connect.Event, error) {
-	d.key.shape = nil
+	d.key.shape, d.key.schema = nil, nil
 	event, err := d.decode(record)
 	if err != nil {
 		return nil, err
 	}
-	if event.Key, event.KeyZeros = d.key.shape, d.key.zeros; d.options.Debezium && event.Record.Tree != nil {
+	event.Key, event.KeySchema, event.KeyZeros = d.key.shape, d.key.schema, d.key.zeros
+	if d.options.Debezium && event.Record.Tree != nil {
 		event.Row = d.used.shapes.row()
 	}
 	return event, nil

@@ -20,6 +20,7 @@ type keyText struct {
 	sorted  []byte
 
 	shape    *connect.Shape // of the last key
+	schema   any            // of the last key
 	compared messageSet
 	zeros    map[string]bool
 }
@@ -41,6 +42,7 @@ func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 		return nil, err
 	}
 	k := &d.key
+	k.schema = d.used.schema
 	if d.options.Debezium && d.used.json == nil {
 		k.shape = d.used.shapes.key()
 	}

@@ -70,6 +70,10 @@ type Changes struct {
 	holeEnds             map[int32]int64
 	compacted, witnessed bool
 
+	keySchema       any // of the last witness that has one
+	mixedKeySchemas bool
+	newKeyField     string
+
 	added               version
 	entry, sourceHeader []byte
 	headers             []columns.Header
@@ -135,8 +139,12 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 	if len(event.Unavailable) > 0 {
 		c.noteUnavailable(event)
 	}
+	key := c.identity.ofEvent(event)
+	if event.Record.Value != nil { // a tombstone does not name its source table
+		c.seeKeyFields(event, key)
+	}
 	c.entry = v.append(c.entry[:0])
-	return nil, c.sorted.Add(c.identity.ofEvent(event), c.entry)
+	return nil, c.sorted.Add(key, c.entry)
 }
 
 func (c *Changes) noteUnavailable(event *connect.Event) {

@@ -47,6 +47,10 @@ func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 	if reason != nil || event.Record.Key == nil {
 		return reason, nil
 	}
+	if event.KeySchema != nil {
+		c.mixedKeySchemas = c.mixedKeySchemas || c.keySchema != nil && c.keySchema != event.KeySchema
+		c.keySchema = event.KeySchema
+	}
 	v := version{place: place{Partition: record.Partition, Offset: record.Offset}, origin: witness}
 	c.entry = v.append(c.entry[:0])
 	return nil, c.sorted.Add(c.identity.ofEvent(event), c.entry)
@@ -55,6 +59,12 @@ func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 // RemoveVanished says that Witness has had every record of the topic. Compaction replaces a record only with a later
 // one of its key, so a row that has neither was deleted by a tombstone that has expired.
 func (c *Changes) RemoveVanished() { c.witnessed = true }
+
+// MayMissVanished reports, after Prepare, whether a deleted key may still have had a witness. A tombstone removes only
+// the records in its partition whose keys have the same bytes. repartitioned says that the topic has new partitions.
+func (c *Changes) MayMissVanished(repartitioned bool) bool {
+	return c.witnessed && (repartitioned || c.history.Scattered || c.mixedKeySchemas)
+}
 
 func (c *Changes) hasVanished(p place, witnesses []place) bool {
 	return c.witnessed && p.Partition != noPartition && !slices.ContainsFunc(witnesses, func(w place) bool {

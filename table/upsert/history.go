@@ -22,6 +22,8 @@ type History struct {
 	Names     map[string]sourceName `json:"names,omitempty"` // by connect.Event.Source
 	// Scattered says that a key has had records in several partitions, so that a forgotten removal can matter.
 	Scattered bool `json:"scattered,omitempty"`
+	// KeyFields has the fields that keys have had, by connect.Event.Source.
+	KeyFields map[string][]string `json:"key_fields,omitempty"`
 }
 
 // writable returns a copy whose maps are not nil. It shares the tables.
@@ -29,7 +31,9 @@ func (h *History) writable() History {
 	w := History{
 		Tables: map[string]*sourceTable{}, Holes: map[int32]hole{}, Moves: map[int64]int64{}, Names: map[string]sourceName{},
 		Removals: h.Removals, NewFields: slices.Clone(h.NewFields), Scattered: h.Scattered,
+		KeyFields: map[string][]string{},
 	}
+	maps.Copy(w.KeyFields, h.KeyFields)
 	maps.Copy(w.Names, h.Names)
 	maps.Copy(w.Tables, h.Tables)
 	maps.Copy(w.Holes, h.Holes)

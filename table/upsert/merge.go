@@ -29,7 +29,7 @@ func (a *attempt) merge(ctx context.Context) error {
 	m, removed := merger{attempt: a, cursor: cursor, more: cursor.Next()}, parseRemovals(a.history.Removals)
 	for k.next() {
 		wins, hadRow, err := m.replace(k)
-		a.history.Scattered = a.history.Scattered || len(k.last) > 1
+		a.history.Scattered = a.history.Scattered || len(k.last) > 1 || len(k.witnesses) > 1
 		switch {
 		case err != nil || !wins:
 		case !hadRow && removed.overrule(k):
@@ -79,6 +79,10 @@ func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
 
 func (m *merger) removeIfVanished(witnesses []place) error {
 	if m.before.decode(m.cursor.Value[addressBytes:]); !m.hasVanished(m.before.place, witnesses) {
+		return nil
+	}
+	if m.before.Offset < m.LostEnds[m.before.Partition] { // the row may be the only copy of a lost record
+		m.Undecided++
 		return nil
 	}
 	return m.replaced.Add(m.cursor.Value[:addressBytes], nil)

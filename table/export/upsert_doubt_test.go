@@ -1,0 +1,122 @@
+package export
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/typed/typedtest"
+)
+
+func TestALateRunKeepsTheRowsWhoseRecordsTheLogHasLost(t *testing.T) {
+	for _, exportsInTime := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newCompactedWorld(t)
+			w.put(0, "uploaded", "v")
+			w.put(0, "lost", "v")
+			w.export()
+			w.elect(1_000, 1)
+			w.logs[0].end += 100 // a restore skips offsets
+			if w.put(0, "deleted", "v"); exportsInTime {
+				w.export()
+			}
+			w.put(0, "deleted", "")
+			w.logs[0].batches = w.logs[0].batches[:1]
+			time.Sleep(25 * time.Hour)
+			w.put(0, "new", "v")
+			result := w.export()
+			if w.checkState(); len(result.Gaps) == 0 {
+				t.Error("no gap is reported, although an expired tombstone may have been for the lost key")
+			}
+		})
+	}
+}
+
+func connectKey(field, kind string, id int) string {
+	return connectValue(fmt.Sprintf(`{"field":%q,"type":%q}`, field, kind), fmt.Sprintf(`{%q:%d}`, field, id))
+}
+
+func TestALateRunWarnsIfATombstoneMayHaveLeftItsRecordInTheLog(t *testing.T) {
+	const event = `{"op":"c","after":{"n":1}}`
+	for name, c := range map[string]struct {
+		partitions, partition int
+		key                   string
+		warns                 bool
+	}{
+		"nothing special": {2, 0, connectKey("id", "int32", 1), false},
+		"two partitions":  {2, 1, connectKey("id", "int32", 1), true},
+		"two schemas":     {2, 0, connectKey("id", "int64", 2), true},
+		"more partitions": {1, 0, connectKey("id", "int32", 2), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newKeyedWorld(t, 2)
+				w.policy = Compaction{Compacts: true, DeleteRetention: time.Hour}
+				w.request.Layout.Mode, w.request.Layout.Schema = ModeDebezium, SchemaInfer
+				w.logs, w.request.Partitions = w.logs[:c.partitions], c.partitions
+				w.put(0, connectKey("id", "int32", 1), event)
+				w.export()
+				time.Sleep(2 * time.Hour)
+				w.logs, w.request.Partitions = w.logs[:2], 2
+				w.logs[c.partition].end++ // an expired tombstone
+				w.put(c.partition, c.key, event)
+				w.export()
+				w.checkNoted("may keep rows of deleted keys", c.warns)
+			})
+		})
+	}
+}
+
+func TestARenamedKeyFieldCausesOneWarning(t *testing.T) {
+	for _, schema := range []string{SchemaRegistry, SchemaConnect, SchemaInfer} {
+		w := newKeyedWorld(t, 1)
+		registry := w.useRegistry()
+		w.request.Layout.Schema = schema
+		for i, field := range []string{"id", "id", "number", "number"} {
+			switch schema {
+			case SchemaRegistry:
+				key := registry.Avro("events-key", typedtest.Record(`{"name":"`+field+`","type":"int"}`))
+				w.put(0, key(fields{field: 1}), registry.Avro("events-value", avroField(`"int"`))(fields{"v": 1}))
+			case SchemaConnect:
+				w.put(0, connectKey(field, "int32", 1), connectKey("v", "int32", 1))
+			default:
+				w.request.Layout.Mode = ModeDebezium
+				w.put(0, `{"`+field+`":1}`, `{"op":"u","after":{"v":1},"source":{"name":"db","db":"shop","table":"t"}}`)
+			}
+			w.notes = nil
+			w.export()
+			w.checkNoted(`keys have the new field "`+field, i == 2)
+		}
+		_, err := w.erase(w.bucket, w.order())
+		must(t, err)
+		same(t, slices.ContainsFunc(w.keys("_firn/upserts-"), func(key string) bool {
+			return bytes.Contains(w.files(".json")[key], []byte("number")) // the names in a map are data
+		}), false)
+	}
+}
+
+func TestDebeziumsNanosecondsStayInOther(t *testing.T) {
+	w := newDebeziumWorld(t, SchemaConnect)
+	w.put(0, "k", connectValue(`{"field":"after","type":"struct","fields":[{"field":"at","type":"int64",`+
+		`"name":"io.debezium.time.NanoTimestamp"}]}`, `{"op":"c","after":{"at":1359626400123456789}}`))
+	w.export()
+	w.checkOrders(`k 0  0 {"at":"2013-01-31T10:00:00.123456789"}`)
+}
+
+func TestAPartialCountOfEarlierMisfitsCausesAWarning(t *testing.T) {
+	for limit, partial := range map[string]bool{"": false, "10": true} {
+		w := inferredTable(t, Layout{TypeChanges: TypesOther, RewriteMaxBytes: limit}, `{"n":1}`)
+		for _, value := range []string{`{"n":1.5}`, `{"none":null}`} {
+			w.add(0, value)
+			w.export()
+		}
+		_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), map[string]string{keyMisfits: "", keyRepaired: ""})
+		must(t, err)
+		w.export()
+		w.checkNoted("not counted in 1 file", partial)
+	}
+}

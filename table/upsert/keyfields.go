@@ -1,0 +1,41 @@
+package upsert
+
+import (
+	"slices"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/table/connect"
+)
+
+// These keep History.KeyFields within a few MiB, even if keys are maps, whose names are data.
+const (
+	maxKeySources   = 1000
+	maxKeyFields    = 32
+	maxKeyNameBytes = 128
+)
+
+// seeKeyFields compares the fields of a row's key with those of earlier keys. It skips opaque keys, and those whose
+// schemas show a change for certain: see keyForm.
+func (c *Changes) seeKeyFields(event *connect.Event, key []byte) {
+	if event.Key != nil || event.KeySchema == nil && len(event.Source) == 0 || jsonscan.ByteAt(key, 0) != '{' {
+		return
+	}
+	known, seen := c.history.KeyFields[string(event.Source)]
+	if !seen && len(c.history.KeyFields) >= maxKeySources {
+		return
+	}
+	jsonscan.Members(key, func(quoted, _ []byte) {
+		name := quoted[1 : len(quoted)-1]
+		if len(known) >= maxKeyFields || len(name) > maxKeyNameBytes ||
+			slices.ContainsFunc(known, func(field string) bool { return field == string(name) }) {
+			return
+		}
+		known = append(known, string(name))
+		if c.history.KeyFields[string(event.Source)] = known; seen {
+			c.newKeyField = string(name)
+		}
+	})
+}
+
+// NewKeyField returns a field that the keys of earlier rows lack, or "". It may be renamed, added, or only optional.
+func (c *Changes) NewKeyField() string { return c.newKeyField }
