@@ -82,6 +82,9 @@ func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start,
 // hasUncounted reports whether a restore has kept records after the position, and anything written since a time. A
 // commit marker has the broker's time, whatever the timestamps of the rows are.
 func (p *producer) hasUncounted(restores map[int32]epochs.Start, since time.Time) (bool, error) {
+	if len(p.marks) > 0 { // the position shows that the file existed, even if it was copied since
+		since = time.Time{}
+	}
 	beyond := maps.Clone(restores)
 	for partition, restore := range restores {
 		switch m, marked := p.marks[partition]; {

@@ -52,9 +52,10 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	}
 
 	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t"}
+	copied := time.Now().Add(24 * time.Hour) // a mark shows that the file is older
 	for m, want := range map[mark]bool{{end: 1}: true, {end: 9}: false, {end: 1, epoch: 1000}: false} {
 		p.marks = marks{0: m}
-		if got, err := p.hasUncounted(map[int32]epochs.Start{0: {Epoch: 1000, StartOffset: 10}}, time.Time{}); got != want || err != nil {
+		if got, err := p.hasUncounted(map[int32]epochs.Start{0: {Epoch: 1000, StartOffset: 10}}, copied); got != want || err != nil {
 			t.Errorf("uncounted records after the mark %+v: %v, %v", m, got, err)
 		}
 	}
