@@ -12,42 +12,6 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// checkAttached rejects changes to attached topics. Commands about one partition's remote segments are rejected by
-// leads.
-func (t *transition) checkAttached(cmd command.Command) error {
-	var id kafka.TopicID
-	switch cmd := cmd.(type) {
-	case command.DeleteTopic:
-		id = cmd.ID
-	case command.CreatePartitions:
-		id = cmd.TopicID
-	case command.WantReplicas:
-		id = cmd.TopicID
-	case command.ShowRecords:
-		id = cmd.TopicID
-	case command.DropRecords:
-		id = cmd.TopicID
-	case command.UndoDeletion:
-		id = cmd.ID
-	case command.DropDeleted:
-		id = cmd.ID
-	case command.AlterConfigs:
-		if topic, _ := t.image.TopicInfo(cmd.Name); topic.Attached() && cmd.Resource == command.ResourceTopic {
-			return topic.CheckConfigs(alter(topic.Configs, cmd.Ops))
-		}
-	default:
-		return nil
-	}
-	topic, _ := t.image.TopicInfoByID(id)
-	if deleted, found := t.image.Deleted(id); found {
-		topic = deleted.Topic.TopicInfo()
-	}
-	if topic.Attached() {
-		return image.ReadOnlyError(topic, kafka.PolicyViolation)
-	}
-	return nil
-}
-
 func (t *transition) applyAttachment(cmd command.Command) (any, error) {
 	switch cmd := cmd.(type) {
 	case command.Attach:

@@ -29,36 +29,6 @@ func (t *transition) applyErasure(cmd command.Command) (any, error) {
 	}
 }
 
-// checkErasing rejects the changes that would take a topic's records out of the reach of a running erasure.
-func (t *transition) checkErasing(cmd command.Command) error {
-	var topic image.TopicInfo
-	var action string
-	switch cmd := cmd.(type) {
-	case command.AlterConfigs:
-		topic, _ = t.image.TopicInfo(cmd.Name)
-		if cmd.Resource == command.ResourceTopic && !settings.IsTiered(alter(topic.Configs, cmd.Ops)) {
-			action = "disable tiered storage for"
-		}
-		// The key list has decoded keys only for the table that the topic had at the order.
-		before, after := settings.ExportOf(topic.Configs), settings.ExportOf(alter(topic.Configs, cmd.Ops))
-		if after.DecodesKeys() && (after.Schema != before.Schema || after.Mode != before.Mode) {
-			action = "add a table with decoded keys to"
-		}
-	case command.EmptyTier:
-		topic, _ = t.image.TopicInfoByID(cmd.Partition.ID)
-		action = "remove the remote segments of"
-	case command.DeleteTopic:
-		if topic, _ = t.image.TopicInfoByID(cmd.ID); cmd.Keep && cmd.DeletedAt == 0 {
-			action = "keep the objects of"
-		}
-	}
-	if action == "" || !t.image.Erasing(topic.ID) {
-		return nil
-	}
-	return fmt.Errorf("cannot %s topic %q until its erasure is done: see `firn erase status`: %w", action, topic.Name,
-		kafka.PolicyViolation)
-}
-
 func (t *transition) startErasure(cmd command.StartErasure) error {
 	e := &cmd.Erasure
 	if _, exists := t.image.Erasure(e.ID); exists {
@@ -90,10 +60,7 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 }
 
 func (t *transition) checkOrder(e *image.Erasure, topic *image.Topic) error {
-	if topic.Attached() {
-		return image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
-	}
-	if err := settings.CheckErasable(topic.Name, topic.Configs); err != nil {
+	if err := t.image.CheckErasable(topic.TopicInfo()); err != nil {
 		return err
 	}
 	sameEpoch := func(a image.ErasedPartition, b *image.Partition) bool { return a.Epoch == b.Epoch }
@@ -189,8 +156,9 @@ func (t *transition) erasureAt(id kafka.UUID, stages ...image.ErasureStage) (*im
 	if !found || isDone(e) || !slices.Contains(stages, e.Stage) {
 		return nil, fmt.Errorf("erasure %s is not %s: %w", id.Hex(), stages[0], command.ErrTierMoved)
 	}
-	if topic, found := t.image.TopicInfoByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
-		return nil, settings.HeldError(topic.Name)
+	topic, _ := t.image.TopicInfoByID(e.TopicID)
+	if err := t.image.Check(topic, image.RemoveRecords); err != nil {
+		return nil, err
 	}
 	return new(*e), nil
 }

@@ -81,7 +81,7 @@ func (t *transition) showRecords(cmd command.ShowRecords) error {
 	if !found {
 		return fmt.Errorf("topic %s: %w", cmd.TopicID, kafka.UnknownTopicID)
 	}
-	elapsedMs, held := max(cmd.ElapsedMs, t.image.ElapsedMs), settings.IsHeld(topic.Configs)
+	elapsedMs, held := max(cmd.ElapsedMs, t.image.ElapsedMs), t.image.Forbids(topic, image.RemoveRecords)
 	changed := t.changeHidden(cmd.TopicID, func(tier *image.TierState) image.Undo {
 		if held {
 			return tier.Undo.Within(tier.Start, tier.Start)

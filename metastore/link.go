@@ -11,22 +11,6 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// checkLinked rejects partitions that a linked topic's source does not have, and a deletion during a promotion.
-func (t *transition) checkLinked(cmd command.Command) error {
-	switch cmd := cmd.(type) {
-	case command.CreatePartitions:
-		if topic, _ := t.image.TopicInfoByID(cmd.TopicID); topic.Linked() {
-			return image.LinkedError(topic, kafka.PolicyViolation)
-		}
-	case command.DeleteTopic:
-		if topic, _ := t.image.TopicInfoByID(cmd.ID); topic.Link.Is(image.LinkSealed) {
-			return fmt.Errorf("link %q is changing the state of topic %q: try again when that is done: %w",
-				topic.Link.Name, topic.Name, kafka.PolicyViolation)
-		}
-	}
-	return nil
-}
-
 func (t *transition) applyLink(cmd command.Command) (any, error) {
 	switch cmd := cmd.(type) {
 	case command.ChangeLink:
@@ -61,10 +45,10 @@ func (t *transition) checkLinkChange(cmd command.ChangeLink) error {
 		switch {
 		case !found || cmp.Or(topic.Link, &image.TopicLink{}).Revision != change.Revision:
 			return changedMeanwhile("topic", cmp.Or(topic.Name, change.ID.String()))
-		case topic.Attached() || kafka.IsInternalTopic(topic.Name):
+		case kafka.IsInternalTopic(topic.Name):
 			return fmt.Errorf("topic %q cannot be linked: %w", topic.Name, kafka.InvalidRequest)
 		}
-		if err := checkLinkEpochs(change.Epochs...); err != nil {
+		if err := cmp.Or(t.image.Check(topic, image.SetLink), checkLinkEpochs(change.Epochs...)); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -65,7 +64,8 @@ func (t *transition) deleteCopy(link *image.Link, wanted *command.FollowedTopic)
 		taken || wanted.ID.IsZero() || t.isDeleted(wanted.ID) {
 		return changedMeanwhile("topic", wanted.Name)
 	}
-	if err := cmp.Or(old.CheckCopyAgain(), t.checkLinked(wanted.Replaces), t.checkRegistry(wanted.Replaces)); err != nil {
+	if err := cmp.Or(t.image.Check(old, image.CopyAgain),
+		t.image.CheckOnly(t.enforced()&^image.Attached, old, image.DeleteTopic)); err != nil {
 		return err
 	}
 	return t.deleteTopic(wanted.Replaces)
@@ -78,7 +78,7 @@ func (t *transition) updateLinked(link *image.Link, wanted *command.FollowedTopi
 		return changedMeanwhile("topic", wanted.Name)
 	}
 	after := image.FollowConfigs(topic.Configs, topic.Link.Configs, wanted.Copied)
-	if err := settings.CheckHoldChange(topic.Name, topic.Configs, after); err != nil {
+	if err := t.image.CheckSettings(image.Held, topic.TopicInfo(), after); err != nil {
 		return err
 	}
 	t.setFollowed(topic, wanted)

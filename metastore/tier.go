@@ -16,11 +16,12 @@ import (
 // leads finds a partition and checks that the proposer leads it in its current epoch: what a former leader wants, or
 // one that this node has not heard of yet, is refused whatever it is.
 func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (*image.Partition, error) {
-	switch topic, found := t.image.TopicInfoByID(tp.ID); {
-	case !found:
+	topic, found := t.image.TopicInfoByID(tp.ID)
+	if !found {
 		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
-	case topic.Attached():
-		return nil, image.ReadOnlyError(topic, kafka.PolicyViolation)
+	}
+	if err := t.image.Check(topic, image.ChangeTier); err != nil {
+		return nil, err
 	}
 	partition, found := t.image.PartitionByID(tp)
 	switch {

@@ -1,7 +1,6 @@
 package metastore
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -22,8 +21,7 @@ type transition struct {
 
 // apply runs the command. A refusal is an error that carries a Kafka code; its result may still say something.
 func (t *transition) apply(cmd command.Command) (result any, rejection error) {
-	err := cmp.Or(t.checkAttached(cmd), t.checkLinked(cmd), t.checkHold(cmd), t.checkErasing(cmd), t.checkRegistry(cmd))
-	if err != nil {
+	if err := t.checkState(cmd); err != nil {
 		return nil, err
 	}
 	switch cmd := cmd.(type) {

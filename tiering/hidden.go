@@ -134,7 +134,7 @@ func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
 	if breakage.ExpireEarly {
 		end = p.tier.ShownStart()
 	}
-	if end <= p.tier.Start || settings.IsHeld(p.topic.Configs) {
+	if end <= p.tier.Start || m.options.Metadata.Image().Forbids(p.topic, image.RemoveRecords) {
 		return nil
 	}
 	return m.advanceStart(ctx, tp, end, func(cmd command.AdvanceStart) command.Command {

@@ -48,10 +48,11 @@ func (r *Records) checkRetention(ctx context.Context, img *image.Image, topic *i
 	case !cfg.RemoteStorageEnable:
 		return nil, fmt.Errorf("%w, because tiered storage is disabled for topic %s: set remote.storage.enable=true first",
 			ErrRetention, topic.Name)
-	case !cfg.Hold && topic.Link.Is(image.LinkCopying) && !topic.Link.Keep:
+	case topic.Link.Is(image.LinkCopying) && !img.Forbids(topic.TopicInfo(), image.FollowDeletion):
 		return nil, fmt.Errorf("%w, because topic %s follows the log start offset of its source: run `firn link pause %s "+
 			"%[2]s` first", ErrRetention, topic.Name, topic.Link.Name)
-	case cfg.Hold || !cfg.CleanupDelete || cfg.RetentionMs < 0 && cfg.RetentionBytes < 0:
+	case img.Forbids(topic.TopicInfo(), image.RemoveRecords), !cfg.CleanupDelete,
+		cfg.RetentionMs < 0 && cfg.RetentionBytes < 0:
 		return nil, nil
 	}
 	requests := map[kafka.BrokerID]retainedRequest{}

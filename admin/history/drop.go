@@ -77,15 +77,14 @@ func (d *Drop) disabledTopic(r *http.Request) (*image.Topic, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case topic.Attached():
+	case img.Forbids(topic.TopicInfo(), image.ChangeTier):
 		return nil, errAttached(topic.Name)
 	case settings.IsTiered(topic.Configs):
 		return nil, call.Reject(http.StatusConflict, "tiered storage is enabled for topic %s: only a topic with "+
 			"remote.storage.enable=false can give up its remote records", topic.Name)
-	case settings.IsHeld(topic.Configs):
-		return nil, call.Reject(http.StatusConflict, "%w", settings.HeldError(topic.Name))
 	}
-	err = command.NeedLevel("giving up remote records", command.Level9, img.FeatureLevel(command.Feature))
+	err = cmp.Or(img.Check(topic.TopicInfo(), image.RemoveRecords),
+		command.NeedLevel("giving up remote records", command.Level9, img.FeatureLevel(command.Feature)))
 	if err != nil {
 		return nil, call.Reject(http.StatusConflict, "%w", err)
 	}

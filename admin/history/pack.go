@@ -80,7 +80,7 @@ func (p *Pack) Serve() {
 
 func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
 	topic, err := call.FindTopic(p.Image(), r.PathValue("topic"))
-	if err == nil && topic.Attached() {
+	if err == nil && p.Image().Forbids(topic.TopicInfo(), image.ChangeTier) {
 		return nil, errAttached(topic.Name)
 	}
 	if err == nil && !isTiered(topic) {

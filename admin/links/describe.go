@@ -179,7 +179,7 @@ func advice(img *image.Image, t *link.TopicStatus) string {
 	switch {
 	case t.Stop == image.StopCorrupt:
 		return "Elect a healthy replica at the source, then run `firn link resume " + arguments + "`. " + keep
-	case t.Stop == image.StopRenamed || t.Stop == image.StopLinkDeleted || topic.CheckCopyAgain() != nil:
+	case t.Stop == image.StopRenamed || t.Stop == image.StopLinkDeleted || img.Forbids(topic, image.CopyAgain):
 		return keep
 	case t.Stop == image.StopGone:
 		return keep + " If the source has a new topic of this name, `firn link resume " + arguments +

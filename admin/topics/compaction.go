@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -110,8 +109,8 @@ type replicaAnswers map[kafka.BrokerID]map[int32]replicaCompaction
 // compact requests a pass over all replicas of some partitions, and does not wait for it. It starts none if a leader
 // cannot start. A follower that cannot start cleans its log later.
 func (c Compaction) compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
-	if settings.IsHeld(topic.Configs) {
-		return call.Reject(http.StatusConflict, "%w", settings.HeldError(topic.Name))
+	if err := c.Image().Check(topic.TopicInfo(), image.RemoveRecords); err != nil {
+		return call.Reject(http.StatusConflict, "%w", err)
 	}
 	for _, begin := range []bool{false, true} {
 		answers := c.ask(ctx, topic, compactionRequest{Partitions: partitions, Begin: begin})

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // addPartitionsManyFrom is the version of AddPartitionsToTxn from which on a request is for many transactions, and may
@@ -118,7 +119,7 @@ func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 			c.errs[i], good = kafka.TopicAuthorizationFailed, false
 		case !exists || !topic.Has(tp.Partition):
 			c.errs[i], good = kafka.UnknownTopicOrPartition, false
-		case topic.Linked():
+		case img.Forbids(topic, image.JoinTransaction):
 			linked = true
 		}
 	}

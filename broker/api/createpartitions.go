@@ -69,11 +69,9 @@ func (h *Handlers) addPartitions(ctx context.Context, who audit.Who, asked *kmsg
 	if err := checkNotInternal(topic.Name, "given more partitions"); err != nil {
 		return false, err
 	}
-	if topic.Linked() {
-		return false, image.LinkedError(topic.TopicInfo(), kafka.PolicyViolation)
-	}
-	if topic.Attached() {
-		return false, image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
+	// Only the state machine rejects the registry's topic.
+	if err := img.CheckOnly(^image.Registry, topic.TopicInfo(), image.AddPartitions); err != nil {
+		return false, err
 	}
 	partitions, err := h.placeMore(img, topic, asked)
 	if err != nil || validateOnly {

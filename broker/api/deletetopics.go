@@ -194,8 +194,8 @@ func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Im
 		answer.Topic, answer.TopicID = &topic.Name, topic.ID
 		err = checkNotInternal(topic.Name, "deleted")
 	}
-	if err == nil && settings.IsHeld(topic.Configs) { // also below level 3, where a restore may have brought a hold
-		err = settings.HeldError(topic.Name)
+	if err == nil { // the state machine ignores a hold below level 3, where a restore may have brought one
+		err = img.CheckOnly(image.Held, topic.TopicInfo(), image.DeleteTopic)
 	}
 	if err == nil {
 		err = h.dropTopic(ctx, who, img, topic)

@@ -30,10 +30,7 @@ func (h *Handlers) checkProtection(ctx context.Context, c caller, change command
 			return unknownTopicError(change.Name)
 		}
 		after := withOps(topic.Configs, change.Ops)
-		if err := topic.TopicInfo().CheckConfigs(after); err != nil {
-			return err
-		}
-		if err := settings.CheckHoldChange(topic.Name, topic.Configs, after); err != nil {
+		if err := img.CheckSettings(image.Attached|image.Held, topic.TopicInfo(), after); err != nil {
 			return err
 		}
 		if settings.IsHeld(after) && kafka.IsInternalTopic(topic.Name) {

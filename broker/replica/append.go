@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // AppendRequest holds the parameters of a Produce request that apply to an append.
@@ -48,29 +49,28 @@ func (p *Partition) Append(records []byte, request AppendRequest) (Appended, err
 }
 
 func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Appended, record.Summary, error) {
-	if p.Attached() {
-		return Appended{}, record.Summary{}, p.errReadOnly(kafka.InvalidTopic)
+	if p.Attached() { // no other broker would accept it either
+		return Appended{}, record.Summary{}, p.check(p.state.Load(), image.Produce)
 	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err != nil {
 		return Appended{}, record.Summary{}, err
 	}
-	if state.linked() { // every client retries this
-		return Appended{}, record.Summary{}, p.errLinked(state, kafka.NotEnoughReplicas)
+	if err := p.check(state, image.Append); err != nil {
+		return Appended{}, record.Summary{}, err
 	}
 	if log.EndOffset() < state.hiddenEnd() {
 		return Appended{}, record.Summary{}, p.errAppendHidden()
 	}
-	cfg := p.config.Load()
-	if cfg.RegistryManaged {
-		return Appended{}, record.Summary{}, settings.RegistryError("write to", kafka.InvalidTopic)
+	if err := p.check(state, image.Produce); err != nil {
+		return Appended{}, record.Summary{}, err
 	}
 	if request.AwaitCommit {
 		if err := p.checkInsyncReplicas(state); err != nil {
 			return Appended{}, record.Summary{}, err
 		}
 	}
-	now := log.NowMs()
+	cfg, now := p.config.Load(), log.NowMs()
 	batch, summary, err := p.manager.validator.Validate(records, record.Options{
 		MaxBytes:           cfg.MaxMessageBytes,
 		TimestampLogAppend: cfg.TimestampTypeLogAppend,
@@ -114,11 +114,10 @@ func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.
 func (p *Partition) append(log *storage.Log, state *leadership, batch record.Batch, summary record.Summary,
 	request AppendRequest, opts storage.AppendOptions,
 ) (Appended, error) {
-	if p.Attached() { // the broker's own batches
-		return Appended{}, p.errReadOnly(kafka.InvalidTopic)
-	}
-	if state.linked() && !batch.IsControl() {
-		return Appended{}, p.errLinked(state, kafka.NotEnoughReplicas)
+	if !batch.IsControl() || p.Attached() { // a promotion appends markers to a linked log
+		if err := p.check(state, image.Append); err != nil {
+			return Appended{}, err
+		}
 	}
 	p.manager.options.Heavy.BeginLive(len(batch))
 	defer p.manager.options.Heavy.EndLive()

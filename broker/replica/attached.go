@@ -11,11 +11,6 @@ import (
 // Attached reports whether the partition belongs to another cluster. Its log then has offsets, but no files.
 func (p *Partition) Attached() bool { return !p.source.IsZero() }
 
-// errReadOnly rejects a change to an attached partition.
-func (p *Partition) errReadOnly(code kafka.Errno) error {
-	return image.ReadOnlyError(image.TopicInfo{Name: p.topicPartition.Topic, Source: p.source}, code)
-}
-
 // applyAttached takes the offsets of an attached partition from the metadata. Until it has a manifest, clients retry.
 func (p *Partition) applyAttached(spec *image.Partition, next *leadership) {
 	if spec.Tier == nil {

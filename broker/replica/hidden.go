@@ -6,7 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // hiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
@@ -59,8 +59,8 @@ func (p *Partition) moveLogStart(ctx context.Context, seen, offset int64, disabl
 	if err != nil {
 		return err
 	}
-	if p.Config().Hold {
-		return settings.HeldError(p.topicPartition.Topic)
+	if err := p.check(state, image.RemoveRecords); err != nil {
+		return err
 	}
 	tiered := state.tier != nil
 	// Until its upload task has run, a newly tiered partition has no tier state, without which nothing can be hidden.

@@ -39,6 +39,9 @@ func (p *Partition) Copy() (Copy, bool) {
 	return Copy{p, state.epoch, state.link, log}, err == nil && state.link.Is(image.LinkCopying)
 }
 
+// Forbids is Partition.Forbids for the link as it was when the leader epoch began.
+func (c Copy) Forbids(op image.Operation) bool { return c.topicStates(c.Link).Forbid(op) }
+
 // Append appends batches of the source unchanged, as storage.Log.AppendFetched does. sourceEnd is the source's high
 // watermark: a copy that is far below it is background work.
 func (c Copy) Append(records []byte, sourceEnd int64) error {
@@ -178,11 +181,11 @@ func (c Copy) TruncateInNextEpoch(offset int64, done func(removed int64)) error 
 
 func (p *Partition) checkTruncation(state *leadership, offset int64) error {
 	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID) // an erasure does not change the leadership
+	states := p.topicStates(state.link) | topic.Link.States() | image.Erased.If(state.erasedBelow > 0)
+	if err := states.Check(topic, image.Truncate); err != nil {
+		return err
+	}
 	switch tier := state.tier; {
-	case p.Config().Hold:
-		return errors.New("the topic is under a legal hold")
-	case topic.Link != nil && topic.Link.Erased, state.erasedBelow > 0:
-		return errors.New("the topic has an erasure")
 	case tier != nil && offset < max(tier.End, state.hiddenEnd()):
 		return errors.New("the records are already in tiered storage")
 	case offset < p.log.Cleaned(storage.LocalCopy).Offset:

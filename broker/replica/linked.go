@@ -19,10 +19,7 @@ import (
 func (p *Partition) Linked() bool { return p.state.Load().linked() }
 
 // FollowsSourceStart reports whether a link moves the log start offset, instead of retention.
-func (p *Partition) FollowsSourceStart() bool {
-	state := p.state.Load()
-	return state.linked() && !state.link.Keep
-}
+func (p *Partition) FollowsSourceStart() bool { return p.state.Load().link.States()&image.Mirror != 0 }
 
 func (s *leadership) linked() bool { return s.link != nil && s.link.State != image.LinkOpen }
 
@@ -35,10 +32,6 @@ func (p *Partition) linkCut(state *leadership) (image.LinkCut, bool) {
 		return image.LinkCut{}, false
 	}
 	return state.link.Cuts[p.id.Partition], true
-}
-
-func (p *Partition) errLinked(state *leadership, code kafka.Errno) error {
-	return image.LinkedError(image.TopicInfo{Name: p.topicPartition.Topic, Link: state.link}, code)
 }
 
 // applyLink acts on a new leadership of a partition that has or had a link.

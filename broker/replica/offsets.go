@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // The timestamps of ListOffsets that are not times.
@@ -231,22 +231,19 @@ func (p *Partition) AwaitTarget() int64 {
 // DeleteRecords advances the log start offset to offset, or to the high watermark for −1, and returns the new one. It
 // may block on the metastore, so call it in the waiting phase of a request.
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, error) {
-	log, err := p.leaderLog(kafka.NoLeaderEpoch)
+	log, state, err := p.leading(kafka.NoLeaderEpoch)
+	if err == nil { // ending a hold would not help a compacted topic, so that error comes last
+		err = p.checkOnly(^image.Held, state, image.DeleteRecords)
+	}
 	if err != nil {
 		return unknownOffset, err
-	}
-	if p.Attached() {
-		return unknownOffset, p.errReadOnly(kafka.PolicyViolation)
-	}
-	if state := p.state.Load(); state.linked() && !state.link.Keep {
-		return unknownOffset, p.errLinked(state, kafka.PolicyViolation)
 	}
 	if cfg := p.config.Load(); cfg.CleanupCompact && !cfg.CleanupDelete {
 		return unknownOffset, fmt.Errorf("cannot delete records of %s: its cleanup.policy is only compact: %w",
 			p.topicPartition, kafka.PolicyViolation)
 	}
-	if p.Config().Hold {
-		return unknownOffset, settings.HeldError(p.topicPartition.Topic)
+	if err := p.check(state, image.DeleteRecords); err != nil {
+		return unknownOffset, err
 	}
 	highWatermark := log.HighWatermark()
 	if offset == -1 {

@@ -24,8 +24,8 @@ const NoGuard = storage.NoGuard
 // NoGuard if they need no verification.
 func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
-	if err == nil && state.linked() {
-		err = p.errLinked(state, kafka.NotEnoughReplicas)
+	if err == nil {
+		err = p.check(state, image.JoinTransaction)
 	}
 	if err != nil || p.Attached() { // Append rejects the records
 		return NoGuard, err
@@ -115,11 +115,8 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if p.Attached() { // the transaction has no records here, and must be able to end
 		return CommitItem{Partition: p, LeaderEpoch: state.epoch}, nil
 	}
-	if state.link.Is(image.LinkSealed) { // the topic may open again, so the coordinator must retry
-		return CommitItem{}, p.errLinked(state, kafka.NotEnoughReplicas)
-	}
-	if state.linked() {
-		return CommitItem{}, p.errLinked(state, kafka.PolicyViolation)
+	if err := p.check(state, image.EndTransaction); err != nil {
+		return CommitItem{}, err
 	}
 	if err := p.checkInsyncReplicas(state); err != nil {
 		return CommitItem{}, err

@@ -13,7 +13,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -146,17 +145,15 @@ func (p *pass) keep(ctx context.Context, topic image.TopicInfo, link *image.Topi
 // examine checks that an existing topic can continue as a copy, and returns the logs that it has judged.
 func (p *pass) examine(ctx context.Context, topic image.TopicInfo, from *source.Topic) (logs, error) {
 	left := topic.Link.Is(image.LinkStopped) && topic.Link.Reason == image.StopLinkDeleted
-	switch {
+	switch forbidden := p.img.Check(topic, image.Adopt); {
 	case from.Err != nil:
 		return nil, fmt.Errorf("the source does not describe it yet: %w", from.Err)
-	case topic.Attached():
-		return nil, conflict("a topic of that name is attached from another cluster")
 	case topic.Linked() && !left:
 		return nil, conflict("a topic of that name belongs to link %s", topic.Link.Name)
 	case topic.Link.Is(image.LinkOpen):
 		return nil, conflict("a topic of that name was promoted from link %s", topic.Link.Name)
-	case settings.IsRegistryManaged(topic.Configs):
-		return nil, conflict("the schema registry of this cluster already has schemas")
+	case forbidden != nil:
+		return nil, conflictError(forbidden.Error())
 	case from.Link != "" && !left: // in a ring of three clusters, it would be the original
 		return nil, conflict("a topic of that name exists here, and the source's is only a copy")
 	case len(from.Partitions) < int(topic.PartitionCount):

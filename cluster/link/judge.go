@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -161,9 +160,9 @@ func growing(topics []image.TopicInfo, before, after offsets) (blockers []string
 
 // undeleted names the partitions whose log start offset has yet to follow the source's. That of a paused topic will
 // not, so it gets a warning instead.
-func (l logs) undeleted(topics []image.TopicInfo, starts offsets) (blockers, warnings []string) {
+func (l logs) undeleted(img *image.Image, topics []image.TopicInfo, starts offsets) (blockers, warnings []string) {
 	for _, topic := range topics {
-		if topic.Link.Keep || settings.IsHeld(topic.Configs) {
+		if img.Forbids(topic, image.FollowDeletion) {
 			continue
 		}
 		for _, tp := range partitionsOf(topic) {

@@ -218,7 +218,7 @@ func (p *pass) missedTombstones(found logs) (again []image.TopicInfo) {
 	for _, topic := range inState(p.topics, image.LinkCopying) {
 		from := p.metadata.Topic(topic.Name)
 		if found.stopped(topic, image.StopTombstones) && !found.stopped(topic, image.StopGone) && from != nil &&
-			!replaced(topic, from) && topic.CheckCopyAgain() == nil &&
+			!replaced(topic, from) && !p.img.Forbids(topic, image.CopyAgain) &&
 			(!topic.Link.CopiedAgain || p.note(topic.ID, nil).followed) {
 			again = append(again, topic)
 		}

@@ -136,7 +136,7 @@ func (p *promotion) prepare(ctx context.Context) (blockers []string, err error) 
 		blockers = slices.Concat(growing(p.topics, before, view.ends), blockers)
 	}
 	if len(blockers) == 0 {
-		blockers, p.result.Warnings = found.undeleted(p.topics, starts)
+		blockers, p.result.Warnings = found.undeleted(p.Metadata.Image(), p.topics, starts)
 		blockers = slices.Concat(blockers, p.outdated(reading), p.torn(reading, found, others, before))
 	}
 	return blockers, nil

@@ -158,7 +158,7 @@ func (r *resumption) plan(ctx context.Context, topic image.TopicInfo, found logs
 
 // checkReplacement checks that a topic may be deleted for a new copy.
 func (r *resumption) checkReplacement(topic image.TopicInfo) error {
-	if err := topic.CheckCopyAgain(); err != nil {
+	if err := r.img.Check(topic, image.CopyAgain); err != nil {
 		return err
 	}
 	whole, _ := r.img.TopicByID(topic.ID)
@@ -191,11 +191,11 @@ func (r *resumption) checkContinues(ctx context.Context, topic image.TopicInfo) 
 	if err := r.checkSource(ctx, topic); err != nil {
 		return err
 	}
-	switch from := r.metadata.Topic(topic.Name); {
+	switch from, forbidden := r.metadata.Topic(topic.Name), r.img.Check(topic, image.Resume); {
 	case replaced(topic, from) || topic.Link.SourceCluster != r.link.SourceCluster:
 		return conflict("the source has another topic of that name; %s", advice)
-	case settings.IsRegistryManaged(topic.Configs):
-		return conflict("the schema registry of this cluster has written to it; %s", advice)
+	case forbidden != nil:
+		return conflict("%v; %s", forbidden, advice)
 	case len(from.Partitions) < int(topic.PartitionCount):
 		return conflict("it has more partitions than at the source; %s", advice)
 	case topic.Linked():
@@ -270,9 +270,9 @@ func (r *resumption) checkDiscard(topics []image.TopicInfo, found logs) error {
 			lost = append(lost, fmt.Sprintf("offsets %d to %d of %s", own.Start, own.End-1, own.TopicPartition))
 			p, exists := img.Partition(own.TopicPartition)
 			switch {
-			case settings.IsHeld(topic.Configs):
-				return settings.HeldError(topic.Name)
-			case topic.Link.Erased:
+			case img.Forbids(topic, image.RemoveRecords):
+				return img.Check(topic, image.RemoveRecords)
+			case img.Forbids(topic, image.Truncate):
 				return conflict("nothing was resumed: %s cannot be cut back, because it has an erasure", own.TopicPartition)
 			case r.replaces(topic) || !r.change.Discard:
 			case config.CleanupCompact, int(own.Partition) >= len(topic.Link.Cuts),

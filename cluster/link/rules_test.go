@@ -62,9 +62,9 @@ func TestLinksKeepTheirResultsInEveryTopicState(t *testing.T) {
 		"discard": onLinked(func(r *resumption, topic image.TopicInfo) error {
 			return r.checkDiscard([]image.TopicInfo{topic}, found)
 		}),
-		"promote after a deletion at the source": onLinked(func(_ *resumption, topic image.TopicInfo) error {
+		"promote after a deletion at the source": onLinked(func(r *resumption, topic image.TopicInfo) error {
 			starts := offsets{tp: {Value: source.Offset{Offset: 1}}}
-			if blockers, _ := found.undeleted([]image.TopicInfo{topic}, starts); len(blockers) > 0 {
+			if blockers, _ := found.undeleted(r.img, []image.TopicInfo{topic}, starts); len(blockers) > 0 {
 				return errors.New(blockers[0])
 			}
 			return nil

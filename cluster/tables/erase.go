@@ -53,7 +53,7 @@ type DecodedKeys struct {
 // dueErasure returns the id of the oldest erasure that waits for a topic's table, or zero.
 func dueErasure(img *image.Image, topic image.TopicInfo, table string) kafka.UUID {
 	for _, e := range img.Erasures {
-		if e.TopicID == topic.ID && e.AwaitsTable(table) && !settings.IsHeld(topic.Configs) {
+		if e.TopicID == topic.ID && e.AwaitsTable(table) && !img.Forbids(topic, image.RemoveRecords) {
 			return e.ID
 		}
 	}

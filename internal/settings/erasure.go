@@ -1,21 +1,8 @@
 package settings
 
-import (
-	"fmt"
-
-	"github.com/firnlog/firn/internal/kafka"
-)
-
-// CheckErasable rejects the erasure of records from a topic with these overrides. The error carries POLICY_VIOLATION.
-func CheckErasable(topic string, overrides map[string]string) error {
-	switch {
-	case kafka.IsInternalTopic(topic) || topic == RegistryTopic:
-		return fmt.Errorf("cannot erase records from the internal topic %q: %w", topic, kafka.PolicyViolation)
-	case IsHeld(overrides):
-		return HeldError(topic)
-	case !IsTiered(overrides):
-		return fmt.Errorf("erasure requires tiered storage: set remote.storage.enable=true on topic %q: %w", topic,
-			kafka.PolicyViolation)
-	}
-	return nil
+// DecodesOtherKeys reports whether new overrides give a topic a table that decodes keys in another way. The key list of
+// an erasure has decoded keys only for the table that the topic had at the order.
+func DecodesOtherKeys(before, after map[string]string) bool {
+	old, next := ExportOf(before), ExportOf(after)
+	return next.DecodesKeys() && (next.Schema != old.Schema || next.Mode != old.Mode)
 }

@@ -1,12 +1,8 @@
 package settings
 
 import (
-	"fmt"
 	"maps"
-	"slices"
 	"strconv"
-
-	"github.com/firnlog/firn/internal/kafka"
 )
 
 // RegistryTopic stores the schemas of the schema registry.
@@ -53,30 +49,12 @@ func SkipRegistryIDs(overrides map[string]string) map[string]string {
 	return overrides
 }
 
-// RegistryError rejects an action on the topic that the schema registry manages.
-func RegistryError(action string, code kafka.Errno) error {
-	return fmt.Errorf("cannot %s %s, because the cluster's schema registry manages it: use the registry's API, or "+
-		"release the topic by setting %s=false on it: %w", action, RegistryTopic, RegistryManaged, code)
-}
-
-// CheckRegistryChange rejects a change of a topic's overrides that could lose schemas.
-func CheckRegistryChange(before, after map[string]string) error {
-	switch {
-	case !IsRegistryManaged(after):
-	case !slices.Equal(ParseList(after["cleanup.policy"]), []string{"compact"}):
-		return RegistryError("change the cleanup.policy of", kafka.PolicyViolation)
-	case IsTiered(before) && !IsTiered(after):
-		return RegistryError("disable tiered storage for", kafka.PolicyViolation)
-	}
-	return nil
-}
-
-// CheckRegistryClient is CheckRegistryChange for a client, which may only release the topic.
+// CheckRegistryClient rejects a client's change of the registry's settings, unless it releases the topic.
 func CheckRegistryClient(before, after map[string]string) error {
 	for _, name := range []string{RegistryManaged, RegistryLastID, RegistryCheckpointedID} {
 		if before[name] != after[name] && (name != RegistryManaged || IsRegistryManaged(after)) {
 			return invalid("%s is set by the schema registry; clients can only set %s=false", name, RegistryManaged)
 		}
 	}
-	return CheckRegistryChange(before, after)
+	return nil
 }

@@ -1,8 +1,6 @@
 package image
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -51,20 +49,6 @@ func (t *Topic) Attached() bool { return !t.Source.IsZero() }
 
 // Attached reports whether the topic belongs to another cluster.
 func (h TopicInfo) Attached() bool { return !h.Source.IsZero() }
-
-// ReadOnlyError rejects a change to an attached topic with a code.
-func ReadOnlyError(topic TopicInfo, code kafka.Errno) error {
-	return fmt.Errorf("topic %q is read-only, because it is attached from cluster %s: send the request to that "+
-		"cluster: %w", topic.Name, topic.Source.Hex(), code)
-}
-
-// CheckConfigs rejects new overrides of an attached topic that change a setting that follows the source.
-func (h TopicInfo) CheckConfigs(after map[string]string) error {
-	if h.Attached() && !maps.Equal(settings.WithReplicaOwned(h.Configs, after), after) {
-		return ReadOnlyError(h, kafka.PolicyViolation)
-	}
-	return nil
-}
 
 // Attachments returns the attachments, ordered by cluster id. The caller must not change them.
 func (i *Image) Attachments() []*Attachment { return i.attachments }

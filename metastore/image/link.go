@@ -1,13 +1,11 @@
 package image
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/settings"
 )
 
 // Link copies topics of another cluster, the source, with their offsets. It contains no secrets.
@@ -132,28 +130,6 @@ func (t *Topic) Linked() bool { return t.Link != nil && t.Link.State != LinkOpen
 
 // Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
 func (h TopicInfo) Linked() bool { return h.Link != nil && h.Link.State != LinkOpen }
-
-// LinkedError rejects a change to a linked topic with a code.
-func LinkedError(topic TopicInfo, code kafka.Errno) error {
-	return fmt.Errorf("topic %q is a read-only copy until `firn link promote %s` opens it: %w", topic.Name,
-		topic.Link.Name, code)
-}
-
-// CheckCopyAgain rejects replacing a topic of a link with a new copy, if that would undo what an operator has ordered.
-func (h TopicInfo) CheckCopyAgain() error {
-	var reason string
-	switch {
-	case h.Link.Keep:
-		reason = "it keeps records that the source has deleted (--keep)"
-	case h.Link.Erased:
-		reason = "erased records would return"
-	case settings.IsHeld(h.Configs):
-		reason = "it is under a legal hold"
-	default:
-		return nil
-	}
-	return fmt.Errorf("topic %q cannot be copied again, because %s: %w", h.Name, reason, kafka.PolicyViolation)
-}
 
 // FollowConfigs returns a topic's overrides after the source's settings have changed from before to after. A setting
 // that differs from before was changed here, and stays. The state machine depends on this rule.

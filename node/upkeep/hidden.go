@@ -60,5 +60,5 @@ type heldSink struct {
 
 // Commit implements compaction.Sink.
 func (s heldSink) Commit() error {
-	return s.CommitIf(func() bool { return !s.partition.Config().Hold })
+	return s.CommitIf(func() bool { return !s.partition.Forbids(image.RemoveRecords) })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // compactedLog shows the cleaner a partition's local log.
@@ -33,7 +34,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 	state := compaction.LogState{
 		LastStable: min(l.LastStableOffset(), l.FlushedOffset()), Cleaned: l.Cleaned(storage.LocalCopy),
 		CleanedElsewhere: l.partition.CleanedElsewhere(), Settings: cleanedBy(l.partition.Config()),
-		Held: l.partition.Config().Hold, Deferred: l.deferred,
+		Held: l.partition.Forbids(image.RemoveRecords), Deferred: l.deferred,
 	}
 	state.Replicated = state.CleanedElsewhere != math.MaxInt64 || l.partition.ExpectsReplicas()
 	segments := l.Segments()

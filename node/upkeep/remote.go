@@ -4,6 +4,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/compaction"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -29,7 +30,7 @@ func (l *compactedTier) State() (compaction.LogState, error) {
 		return compaction.LogState{}, err
 	}
 	state := compaction.LogState{Cleaned: l.cleaned, Settings: cleanedBy(l.partition.Config())}
-	state.Held, state.Deferred = l.partition.Config().Hold, l.deferred
+	state.Held, state.Deferred = l.partition.Forbids(image.RemoveRecords), l.deferred
 	restorable, err := l.CleanedInRestore(state.Cleaned.Offset)
 	if err != nil {
 		return compaction.LogState{}, err

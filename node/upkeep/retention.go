@@ -63,7 +63,8 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 		return retention.PartitionState{}, retention.ErrUnknown
 	}
 	state := retention.PartitionState{
-		LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(), KeepsAll: !cfg.CleanupDelete || cfg.Hold,
+		LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(),
+		KeepsAll: !cfg.CleanupDelete || r.partition.Forbids(image.RemoveRecords),
 		Follower: r.follows(), LeaderStart: log.LogStartOffset(), // as the leader's answers have moved it
 		Limits: retention.Limits{
 			Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes,

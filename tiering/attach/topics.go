@@ -79,7 +79,7 @@ func (p *pass) changedTopics(img *image.Image, brokers []kafka.BrokerID) (change
 		}
 		before, exists := img.TopicInfoByID(topic.ID)
 		if exists && before.PartitionCount >= next.Partitions && slices.Equal(before.Origins, next.Origins) &&
-			before.CheckConfigs(next.Configs) == nil {
+			img.CheckSettings(image.Attached, before, next.Configs) == nil {
 			continue
 		}
 		first := turn % len(brokers)

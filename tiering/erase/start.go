@@ -8,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -109,10 +108,7 @@ func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *imag
 		return nil, nil, fmt.Errorf("topic %q does not exist; `firn undo drop` removes a deleted one for good: %w", name,
 			kafka.UnknownTopicOrPartition)
 	}
-	if topic.Attached() {
-		return nil, nil, image.ReadOnlyError(topic.TopicInfo(), kafka.PolicyViolation)
-	}
-	if err := settings.CheckErasable(name, topic.Configs); err != nil {
+	if err := img.CheckErasable(topic.TopicInfo()); err != nil {
 		return nil, nil, err
 	}
 	return img, topic, r.options.Owns(ctx)

@@ -82,7 +82,7 @@ func (s *Status) addNodes(img *image.Image) {
 
 // paused returns why no node may work on an erasure, or "".
 func paused(img *image.Image, e *image.Erasure) string {
-	if topic, found := img.TopicInfoByID(e.TopicID); found && settings.IsHeld(topic.Configs) {
+	if topic, found := img.TopicInfoByID(e.TopicID); found && img.Forbids(topic, image.RemoveRecords) {
 		return fmt.Sprintf("paused by the legal hold on topic %s, which firn.hold=false ends", topic.Name)
 	}
 	if deleted, found := img.Deleted(e.TopicID); found && e.Stage < image.ErasureFinishing {

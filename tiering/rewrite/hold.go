@@ -4,14 +4,15 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // isHeld reports whether the segment is a compaction's, and this broker knows of a legal hold on its topic.
 func (s *Sink) isHeld() bool {
-	topic, found := s.log.options.Metadata.Image().TopicInfoByID(s.log.tp.ID)
-	return s.compacts && found && settings.IsHeld(topic.Configs)
+	img := s.log.options.Metadata.Image()
+	topic, _ := img.TopicInfoByID(s.log.tp.ID)
+	return s.compacts && img.Forbids(topic, image.RemoveRecords)
 }
 
 // guardHold keeps a compaction from committing under a legal hold that began during its upload. From level 9 the state

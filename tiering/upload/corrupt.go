@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -79,11 +78,12 @@ func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 // continues, because it may be what frees the disk. Under a legal hold it waits instead.
 func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, error) {
 	path, err := t.options.KeepCorrupt(log, base)
-	topic, _ := topicInfoOf(t.options.Metadata.Image(), t.partition.ID.ID)
+	img := t.options.Metadata.Image()
+	topic, _ := topicInfoOf(img, t.partition.ID.ID)
 	switch {
 	case err == nil:
 		t.logger().Warn("kept a copy of a corrupt segment", "segment", base, "directory", path)
-	case errors.Is(err, storage.ErrNoSpace) && !settings.IsHeld(topic.Configs):
+	case errors.Is(err, storage.ErrNoSpace) && !img.Forbids(topic, image.RemoveRecords):
 		t.logger().Error("the disk has no room for a copy of a corrupt segment", "segment", base)
 	default:
 		return storage.SegmentFiles{}, fmt.Errorf("keep a copy of the corrupt segment: %w", err)

@@ -206,7 +206,7 @@ func (c *comparison) prepareGap(ctx context.Context) error {
 	switch open := openTransactions(c.Local); {
 	case len(open) == 0:
 		return nil
-	case c.Link.Keep || c.Config().Hold:
+	case c.Forbids(image.FollowDeletion):
 		return stopf(image.StopGap, "the source deleted offsets %d to %d before they were copied, so the outcome of the "+
 			"transaction of producer %d at offset %d is unknown", end, c.start-1, open[0].ProducerID, open[0].FirstOffset)
 	case c.HiddenEnd() > 0 && c.task.options.Metadata.Image().FeatureLevel(command.Feature) < command.Level9:
@@ -229,7 +229,7 @@ func (p *partition) errOtherLog(format string, args ...any) error {
 func (s *stream) diverged(witnessed bool) error {
 	const lost = "diverged at offset %d: the source no longer has the records from there on, and "
 	switch {
-	case s.Link.Keep:
+	case s.Forbids(image.FollowTruncation):
 		return stopf(image.StopDiverged, lost+"the link keeps them", s.common)
 	case s.Link.SourceID.IsZero() && !witnessed:
 		return stopf(image.StopDiverged, lost+"its topic may have been recreated", s.common)

@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 const (
@@ -209,7 +210,8 @@ func (p *partition) followStart(ctx context.Context) bool {
 	p.mu.Lock()
 	start, verified := p.sourceStart, p.stream != nil && p.stream.verified
 	p.mu.Unlock()
-	if !verified || start <= p.Local.ShownStartOffset() || p.Link.Keep && start <= p.followedStart || p.Config().Hold {
+	if !verified || start <= p.Local.ShownStartOffset() || p.Link.Keep && start <= p.followedStart ||
+		p.Forbids(image.RemoveRecords) {
 		return true
 	}
 	if start > p.Local.HighWatermark() {

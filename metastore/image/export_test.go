@@ -1,0 +1,4 @@
+package image
+
+// OperationCount is the number of operations.
+const OperationCount = operationCount

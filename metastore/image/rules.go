@@ -1,0 +1,175 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+// States is a set of the states of a topic that forbid operations. A deleted topic needs none: lookups do not find it.
+type States uint16
+
+// The states. The numbers are not stored.
+const (
+	Attached States = 1 << iota // served from another cluster's bucket
+	Linked                      // a link's copy that is not promoted
+	Mirror                      // Linked, but no Archive
+	Sealed                      // Linked, while the controller examines its logs
+	Archive                     // its link keeps what the source deletes; outlasts a promotion
+	Erased                      // it has a link, and an erasure was ordered for it; outlasts a promotion
+	Held                        // under a legal hold
+	Erasing                     // an erasure is running
+	Registry                    // managed by the schema registry
+
+	AllStates States = 1<<iota - 1
+)
+
+// Operation is something that a topic's state can forbid.
+type Operation uint8
+
+// The operations. The numbers are not stored.
+const (
+	Produce Operation = iota
+	Append            // any records, including the broker's own
+	JoinTransaction
+	EndTransaction
+	AddPartitions
+	SetReplicationFactor
+	DeleteTopic
+	DeleteKeepingObjects // without an undo, so that nothing refers to them
+	DeleteRecords        // a client's request
+	RemoveRecords        // by retention, compaction, a running erasure or any move of the log start offset
+	BringBack            // a deleted topic or hidden records
+	DropDeleted
+	DropHidden
+	ChangeTier // any command of a partition's leader
+	EmptyTier
+	Erase
+
+	// Changes of settings: see CheckSettings.
+	OverrideSource
+	UnsetHold // other than by an explicit false
+	DisableTiering
+	DecodeKeys // in the topic's table
+	ChangeCleanupPolicy
+
+	// What a link does.
+	SetLink
+	Adopt  // an existing topic
+	Resume // a stopped or promoted topic
+	CopyAgain
+	Truncate
+	FollowTruncation // of the source, which also requires Truncate
+	FollowDeletion   // of records at the source
+
+	operationCount
+)
+
+// rule forbids an operation in one state.
+type rule struct {
+	state  States
+	reject func(TopicInfo) error
+}
+
+// rules lists the states that forbid each operation. The first that applies gives the error. The state machine replays
+// old commands with this table, so a change to a row that it uses requires a new feature level.
+var rules = [operationCount][]rule{
+	Produce: {
+		attached(kafka.InvalidTopic),
+		readOnlyCopy(Linked, kafka.NotEnoughReplicas), // every client retries this
+		registry("write to", kafka.InvalidTopic),
+	},
+	Append:          {attached(kafka.InvalidTopic), readOnlyCopy(Linked, kafka.NotEnoughReplicas)},
+	JoinTransaction: {readOnlyCopy(Linked, kafka.NotEnoughReplicas)},
+	EndTransaction: {
+		readOnlyCopy(Sealed, kafka.NotEnoughReplicas), // the topic may open again, so the coordinator must retry
+		readOnlyCopy(Linked, policy),
+	},
+	AddPartitions:        {attached(policy), readOnlyCopy(Linked, policy), registry("add partitions to", policy)},
+	SetReplicationFactor: {attached(policy)},
+	DeleteTopic:          {attached(policy), sealed(), held(), registry("delete", policy)},
+	DeleteKeepingObjects: {attached(policy), sealed(), held(), erasing("keep the objects of"), registry("delete", policy)},
+	DeleteRecords:        {attached(policy), readOnlyCopy(Mirror, policy), held()},
+	RemoveRecords:        {held()},
+	BringBack:            {attached(policy)},
+	DropDeleted:          {attached(policy)},
+	DropHidden:           {attached(policy), held()},
+	ChangeTier:           {attached(policy)},
+	EmptyTier:            {held(), erasing("remove the remote segments of")},
+	Erase:                {attached(policy), held()},
+
+	OverrideSource:      {attached(policy)},
+	UnsetHold:           {held()},
+	DisableTiering:      {held(), erasing("disable tiered storage for"), registry("disable tiered storage for", policy)},
+	DecodeKeys:          {erasing("add a table with decoded keys to")},
+	ChangeCleanupPolicy: {registry("change the cleanup.policy of", policy)},
+
+	SetLink: {named(Attached, "topic %q cannot be linked", kafka.InvalidRequest)},
+	Adopt: {
+		because(Attached, "a topic of that name is attached from another cluster"),
+		because(Registry, "the schema registry of this cluster already has schemas"),
+	},
+	Resume: {because(Registry, "the schema registry of this cluster has written to it")},
+	CopyAgain: {
+		noNewCopy(Archive, "it keeps records that the source has deleted (--keep)"),
+		noNewCopy(Erased, "erased records would return"),
+		noNewCopy(Held, "it is under a legal hold"),
+	},
+	Truncate:         {because(Held, "the topic is under a legal hold"), because(Erased, "the topic has an erasure")},
+	FollowTruncation: {because(Archive, "the link keeps them")},
+	FollowDeletion:   {because(Archive, "the link keeps them"), held()},
+}
+
+const policy = kafka.PolicyViolation
+
+func attached(code kafka.Errno) rule {
+	return rule{Attached, func(topic TopicInfo) error {
+		return fmt.Errorf("topic %q is read-only, because it is attached from cluster %s: send the request to that "+
+			"cluster: %w", topic.Name, topic.Source.Hex(), code)
+	}}
+}
+
+func readOnlyCopy(state States, code kafka.Errno) rule {
+	return rule{state, func(topic TopicInfo) error {
+		return fmt.Errorf("topic %q is a read-only copy until `firn link promote %s` opens it: %w", topic.Name,
+			topic.Link.Name, code)
+	}}
+}
+
+func sealed() rule {
+	return rule{Sealed, func(topic TopicInfo) error {
+		return fmt.Errorf("link %q is changing the state of topic %q: try again when that is done: %w",
+			topic.Link.Name, topic.Name, policy)
+	}}
+}
+
+func held() rule {
+	return named(Held, "topic %q is under a legal hold, which only firn.hold=false ends", policy)
+}
+
+func erasing(action string) rule {
+	return named(Erasing, "cannot "+action+" topic %q until its erasure is done: see `firn erase status`", policy)
+}
+
+func registry(action string, code kafka.Errno) rule {
+	return rule{Registry, func(TopicInfo) error {
+		return fmt.Errorf("cannot %s %s, because the cluster's schema registry manages it: use the registry's API, or "+
+			"release the topic by setting %s=false on it: %w", action, settings.RegistryTopic, settings.RegistryManaged, code)
+	}}
+}
+
+func noNewCopy(state States, reason string) rule {
+	return named(state, "topic %q cannot be copied again, because "+reason, policy)
+}
+
+// named rejects with a message that has the topic's name.
+func named(state States, format string, code kafka.Errno) rule {
+	return rule{state, func(topic TopicInfo) error { return fmt.Errorf(format+": %w", topic.Name, code) }}
+}
+
+// because rejects with a reason that the caller puts into a message of its own. It has no code.
+func because(state States, reason string) rule {
+	return rule{state, func(TopicInfo) error { return errors.New(reason) }}
+}

@@ -1,0 +1,103 @@
+package metastore
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// checkState rejects a command that the state of its topic forbids. Brokers check that too, but only the order of the
+// log decides between a command and a change of state that were requested at the same time. The commands of leaders,
+// links and erasures are also checked where they look up their topic.
+func (t *transition) checkState(cmd command.Command) error {
+	switch cmd := cmd.(type) {
+	case command.DeleteTopic:
+		if cmd.Keep && cmd.DeletedAt == 0 {
+			return t.check(cmd.ID, image.DeleteKeepingObjects)
+		}
+		return t.check(cmd.ID, image.DeleteTopic)
+	case command.CreatePartitions:
+		return t.check(cmd.TopicID, image.AddPartitions)
+	case command.WantReplicas:
+		return t.check(cmd.TopicID, image.SetReplicationFactor)
+	case command.ShowRecords:
+		return t.check(cmd.TopicID, image.BringBack)
+	case command.UndoDeletion:
+		return t.check(cmd.ID, image.BringBack)
+	case command.DropRecords:
+		return t.check(cmd.TopicID, image.DropHidden)
+	case command.DropDeleted:
+		return t.check(cmd.ID, image.DropDeleted)
+	case command.EmptyTier:
+		return t.check(cmd.Partition.ID, image.EmptyTier)
+	case command.HideRecords:
+		return t.check(cmd.Partition.ID, image.RemoveRecords)
+	case command.ExpireHidden:
+		return t.check(cmd.Partition.ID, image.RemoveRecords)
+	case command.ReplaceRange:
+		if cmd.Compacted { // merges and packing keep every record
+			return t.check(cmd.Partition.ID, image.RemoveRecords)
+		}
+	case command.AdvanceStart:
+		// Without remote segments it may only follow the local log, which uploads depend on.
+		if partition, found := t.image.PartitionByID(cmd.Partition); found && tierOf(partition).Segments > 0 {
+			return t.check(cmd.Partition.ID, image.RemoveRecords)
+		}
+	case command.AlterConfigs:
+		return t.checkSettings(cmd)
+	}
+	return nil
+}
+
+// enforced returns the states that every release at the cluster's feature level knows. A restore can bring the settings
+// of the others to a lower level.
+func (t *transition) enforced() image.States {
+	level := t.image.FeatureLevel(command.Feature)
+	return image.AllStates &^ image.Held.If(level < command.Level3) &^ image.Registry.If(level < command.Level5)
+}
+
+// check accepts an unknown topic, for which each command has its own error.
+func (t *transition) check(id kafka.TopicID, op image.Operation) error {
+	if deleted, found := t.image.Deleted(id); found { // it still belongs to its source, if it has one
+		return t.image.CheckOnly(image.Attached, deleted.Topic.TopicInfo(), op)
+	}
+	topic, _ := t.image.TopicInfoByID(id)
+	return t.image.CheckOnly(t.enforced(), topic, op)
+}
+
+func (t *transition) checkSettings(cmd command.AlterConfigs) error {
+	topic, found := t.image.TopicInfo(cmd.Name)
+	if !found {
+		return nil
+	}
+	after := alter(topic.Configs, cmd.Ops)
+	if cmd.Resource != command.ResourceTopic {
+		// Released versions apply this rule to any resource with a topic's name, and a replay must agree with them.
+		if settings.DecodesOtherKeys(topic.Configs, after) {
+			return t.image.Check(topic, image.DecodeKeys)
+		}
+		return nil
+	}
+	err := t.image.CheckSettings(t.enforced()&^image.Registry, topic, after)
+	if err != nil || t.enforced()&image.Registry == 0 {
+		return err
+	}
+	return cmp.Or(checkSchemaID(cmd.Ops, topic.Configs, after), t.image.CheckSettings(image.Registry, topic, after))
+}
+
+// checkSchemaID lets each schema id be taken only once.
+func checkSchemaID(ops []command.ConfigOp, before, after map[string]string) error {
+	takes := slices.ContainsFunc(ops, func(op command.ConfigOp) bool {
+		return op.Name == settings.RegistryLastID && op.Value != nil
+	})
+	id := settings.RegistryID(after, settings.RegistryLastID)
+	if takes && id <= settings.RegistryID(before, settings.RegistryLastID) {
+		return fmt.Errorf("schema id %d is already taken: %w", id, kafka.InvalidConfig)
+	}
+	return nil
+}
