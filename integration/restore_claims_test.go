@@ -16,7 +16,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -90,8 +89,10 @@ func TestARestoreThatNeverCameToLifeIsReplaced(t *testing.T) {
 
 // rival is another machine that has the bucket.
 func (s *scenario) rival(number int, bucket *objectstore.Memory) *scenario {
-	rival := &scenario{Clients: s.Clients, disks: machine.NewDisks(), host: fmt.Sprint("rival", number), settings: s.settings}
-	rival.Network = network.NewMemory()
+	rival := &scenario{
+		Clients: testbed.NewClients(s.T, s.Seed, s.Brokers...), // on its own network
+		disks:   machine.NewDisks(), host: fmt.Sprint("rival", number), settings: s.settings,
+	}
 	rival.disks.Bucket = bucket
 	return rival
 }
