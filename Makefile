@@ -57,7 +57,7 @@ RACE_PARTS := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registrat
 	./internal/network ./internal/vfs ./metastore/... ./retention $(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go))
 RACE_SAMPLE := LeadersDieAndNothingIsLost LeadersOfATieredTopicDie TransactionsEndAlthoughLeadersDie ConsumersShareATopic \
 	ClassicMembersShareATopic HistorySinksIntoTheBucketAndComesBack AClusterComesBackFromItsBucketAlone \
-	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged History4ASingleNodeGrows TheHTTPSideOfANode \
+	ACompactedTopicIsCompactedInTheBucket SmallObjectsAreMerged ASingleNodeGrows TheHTTPSideOfANode \
 	CertificatesAreRenewed AUserIsDeletedUnderLoad QU02 PartitionsMoveUnderLoad ReplicasMoveBetweenDirectories \
 	ADamagedReplicaIsReplacedWhile EachNodeShowsTheTopics CN07AnyNodeSearches \
 	ConcurrentRegistrationsSurvive TablesFollowTheLeader
