@@ -1,6 +1,9 @@
 package image_test
 
 import (
+	"fmt"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/metastore/image"
@@ -58,5 +61,19 @@ func TestEveryStateAndOperationHasARule(t *testing.T) {
 		if operationNames[op] == "" || !image.AllStates.Forbid(op) {
 			t.Errorf("operation %d needs a rule, and a name in this test", op)
 		}
+	}
+}
+
+func TestGuaranteesPageListsWhatEachStateForbids(t *testing.T) {
+	table := "\n|State|Forbids|\n|---|---|\n"
+	for state := image.States(1); state&image.AllStates != 0; state <<= 1 {
+		table += fmt.Sprintf("|%s|%s|\n", stateNames[state], strings.Join(forbiddenBy(state), ", "))
+	}
+	page, err := os.ReadFile("../../docs/reference/guarantees.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(page), table+"\n") {
+		t.Errorf("docs/reference/guarantees.md must have this table:%s", table)
 	}
 }
