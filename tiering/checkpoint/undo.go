@@ -36,6 +36,8 @@ func (u UndoCeilings) Of(ctx context.Context, img *image.Image, deleted *image.D
 	newest, err := Read(ctx, u.Bucket, img.ClusterID)
 	if err == nil && len(newest.Damaged) > 0 {
 		err = errors.New(newest.Damaged[0])
+	} else if err == nil && newest.Root.FeatureLevel < command.Level9 {
+		err = errors.New("the latest checkpoint is from before feature level 9")
 	}
 	var leastMargin int64
 	if err != nil {

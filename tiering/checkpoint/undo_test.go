@@ -72,3 +72,19 @@ func TestAnUndoWithoutAReadableCheckpointTakesTheLargestMargin(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUndoTakesTheLargestMarginWhileTheNewestCheckpointHasNoWatermarks(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.stop(1, 2, 3)
+		f.cluster, f.meta.recorded = theirs, nil
+		f.meta.image = f.meta.image.WithFeatureLevel("level", command.Level8)
+		f.start(1, 2, 3)
+		f.pass(soon)
+		raised := image.Empty().WithFeatureLevel(command.Feature, command.Level9).
+			With(func(next *image.Image) { next.ClusterID = f.read().Root.ClusterID })
+		ceilings := UndoCeilings{Bucket: f.bucket, Logger: slog.New(slog.DiscardHandler)}
+		if got := ceilings.Of(t.Context(), raised, lossyTopic(), nil)[1]; got != 100+MaxMargin {
+			t.Errorf("the ceiling is %d, want %d", got, 100+MaxMargin)
+		}
+	})
+}

@@ -157,7 +157,8 @@ func (c *Continued) addLimits(read *checkpoint.Checkpoint, survivor *image.Image
 			if from := listed[topic.ID]; i < len(from) {
 				p.Watermark, p.PendingCeiling = from[i].Watermark, from[i].Ceiling
 			}
-			if c.skipped { // the watermark may be hours old
+			// The watermark may be hours old or missing, and uploads may have continued after an unreadable segment.
+			if c.skipped || read.Root.FeatureLevel < command.Level9 || len(p.Damaged) > 0 {
 				p.Watermark.Margin = checkpoint.MaxMargin
 			}
 			known, found := survivor.PartitionByID(tp)
