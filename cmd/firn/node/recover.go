@@ -175,6 +175,10 @@ func (r *recoverResult) writeNotes(w io.Writer) {
 		notes = append(notes, "The committed offsets of these groups come from the last checkpoint, so they may "+
 			"process records again: "+strings.Join(r.Groups, ", ")+".")
 	}
+	if len(r.Unproven) > 0 {
+		notes = append(notes, "If the lost nodes ran longer than the surviving ones, "+
+			cli.Counted(len(r.Unproven), "partition")+" may lack acknowledged records; see `unproven` in `-f json`.")
+	}
 	if len(r.Gaps) > 0 {
 		notes = append(notes, "New records in "+cli.Counted(len(r.Gaps), "tiered partition")+" skip the offsets that "+
 			"lost records may have had; `-f json` lists the partitions.")

@@ -43,6 +43,7 @@ After the start, check ` + "`firn undo list`" + ` and legal holds: an undo or a 
 	executed.Behind = []firn.BehindPartition{{Topic: "events", Partition: 2, Brokers: []int32{3, 4}, Tiered: true}}
 	outdated := standing
 	outdated.Executed, outdated.CheckpointAt, outdated.Groups = true, "2026-01-31T10:00:00Z", []string{"a", "b"}
+	outdated.Unproven = make([]restore.BehindPartition, 3)
 	outdated.Gaps, outdated.Damaged = make([]restore.OffsetGap, 2), []string{"x is corrupt"}
 	for _, test := range []struct {
 		report firn.RecoverReport
@@ -68,6 +69,8 @@ Then run the command again with --execute.
 		{outdated, voters + `
 This node is outdated. Topics, settings, ACLs and all other metadata come from the checkpoint of 2026-01-31T10:00:00Z.
 The committed offsets of these groups come from the last checkpoint, so they may process records again: a, b.
+If the lost nodes ran longer than the surviving ones, 3 partitions may lack acknowledged records; see ` +
+			"`unproven` in `-f json`" + `.
 New records in 2 tiered partitions skip the offsets that lost records may have had; ` + "`-f json`" + ` lists the partitions.
 Unreadable, and skipped: x is corrupt
 ` + strings.Replace(unknown, "7:1042", outdated.CheckpointAt, 1) + `
