@@ -119,6 +119,10 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 		if breakage.EraseKeepsLocal && spec.Leader != b.options.NodeID {
 			continue
 		}
+		if mustTruncateFirst(log, spec, b.options.NodeID) {
+			worst = worse(worst, waitingFor("partition %d to truncate the records that contradict the bucket", partition))
+			continue
+		}
 		uploadTo, err := dropCovered(log, spec.Tier, e.Partitions[partition])
 		if uploadTo > 0 && spec.Leader != kafka.NoBroker {
 			request := requests[spec.Leader]
@@ -133,6 +137,15 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 		worst = worse(worst, result.Err)
 	}
 	return worst
+}
+
+// mustTruncateFirst reports whether a replica has other records than the bucket. If it is elected, only its segments
+// below the remote end offset show that. Without them it would serve its later records, which may have an erased key.
+func mustTruncateFirst(log *storage.Log, p *image.Partition, own kafka.BrokerID) bool {
+	if p.Tier == nil || p.Leader != kafka.NoBroker && slices.Contains(p.ISR, own) {
+		return false
+	}
+	return log.EndOffset() >= p.Tier.End && log.DivergesFrom(p.Tier.Start, p.Tier.End, p.Tier.LastEpoch())
 }
 
 // dropCovered deletes the segments of one log. If it waits for an upload, it returns up to which offset.
