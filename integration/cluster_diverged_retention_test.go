@@ -3,23 +3,28 @@
 package integration
 
 import (
+	"bytes"
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Broker 1 has other records than the bucket from offset 20, and no leader from which it could learn that.
-func TestLocalRetentionKeepsRecordsThatContradictTheBucket(t *testing.T) {
-	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+// electDiverged elects broker 1, which has other records than the bucket from offset 20, and no leader from which it
+// could learn that. before runs while broker 2 still leads, and after runs before the records are compared.
+func electDiverged(t *testing.T, before, after func(c *testbed.Cluster)) {
+	settings := []string{"firn.tier.roll.ms=2000", "firn.tier.undo.ms=3600000"}
+	testbed.BesideController(t, settings, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1", "local.retention.ms": "1"}))
 		elect := func(broker int) {
 			c.Begin(broker)
 			c.Sleep(10 * time.Minute)
-			testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
+			c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
 			c.Sleep(20 * time.Second)
 		}
 		sent := c.ProduceBatches("t", 0, 0, 20)
@@ -38,9 +43,42 @@ func TestLocalRetentionKeepsRecordsThatContradictTheBucket(t *testing.T) {
 		c.BreakBucket(nil)
 		elect(2)
 		c.Within(time.Minute, "all records are uploaded", func() bool { return c.TierOfT().End == 40 })
+		before(c)
 		c.Stop(2)
 
 		elect(1)
-		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+		after(c)
+		testbed.ExpectSame(c.T, c.Read("t", 0, 0), sent)
+	})
+}
+
+func TestLocalRetentionKeepsRecordsThatContradictTheBucket(t *testing.T) {
+	electDiverged(t, func(*testbed.Cluster) {}, func(c *testbed.Cluster) {
+		folders := c.LostFolders(1)
+		for _, key := range []string{"key 1000", "key 2019"} {
+			if len(folders) != 1 || !bytes.Contains(c.LogIn(1, folders[0]), []byte(key)) {
+				c.Errorf("the leader has discarded the committed record %q without a copy in %v", key, folders)
+			}
+		}
+	})
+}
+
+func TestHiddenRecordsThatContradictTheBucketStayUntilTheElection(t *testing.T) {
+	electDiverged(t, func(c *testbed.Cluster) { c.Must(c.DeleteBelow(40)) }, func(c *testbed.Cluster) {
+		_, err := c.UndoRecords()
+		c.Must(err)
+	})
+}
+
+func TestAnErasedKeyDoesNotReturnFromALogThatContradictsTheBucket(t *testing.T) {
+	electDiverged(t, func(c *testbed.Cluster) {
+		if status, body := c.HTTP(4, http.MethodPost, view.PathErase+"/t?format=text", "key 2005"); status != http.StatusOK {
+			c.Fatal(status, body)
+		}
+		c.Sleep(time.Minute)
+	}, func(c *testbed.Cluster) {
+		if folders := c.LostFolders(1); len(folders) > 0 {
+			c.Errorf("the erased key was copied to %v", folders)
+		}
 	})
 }

@@ -88,12 +88,6 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if !cfg.RemoteStorageEnable { // what is remote is about to go, so that no local copy may
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
-	// The segments of a replica that has missed an election may be no copies of the bucket's. If it is elected next,
-	// only they show that.
-	diverged := state.Follower && log.EndOffset() >= tier.End && log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch())
-	if diverged || r.disowned() {
-		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
-	}
 	tree, err := r.manifests.Get(ctx, r.partition.ID())
 	if err != nil {
 		return retention.PartitionState{}, err
@@ -216,15 +210,25 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
 		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
-		var remoteEnd int64
-		if spec, known := r.image().PartitionByID(r.partition.ID()); known && spec.Tier != nil {
-			remoteEnd = spec.Tier.End
-		}
-		if err := log.ApplyRetention(offset, remoteEnd); err != nil {
+		if err := log.ApplyRetention(offset, r.uploadedEnd(log)); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
 		}
 		return nil
 	})
+}
+
+// uploadedEnd returns the offset below which the local segments are known to be copies of remote ones, or 0.
+func (r *retainedLog) uploadedEnd(log *storage.Log) int64 {
+	spec, known := r.image().PartitionByID(r.partition.ID())
+	if !known || spec.Tier == nil || r.disowned() {
+		return 0
+	}
+	// A replica that has missed an election may have other records. If it is elected next, only they show that.
+	tier := spec.Tier
+	if r.follows() && log.EndOffset() >= tier.End && log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch()) {
+		return 0
+	}
+	return tier.End
 }
 
 func (r *retainedLog) withLog(do func(*storage.Log) error) error {
