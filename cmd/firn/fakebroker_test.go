@@ -25,6 +25,8 @@ type fakeBroker struct {
 	batches   []kmsg.RecordBatch
 	// offsetErrors are returned to the next ListOffsets requests.
 	offsetErrors chan int16
+	// intercept may fill a response in place of the broker.
+	intercept func(kmsg.Response) bool
 }
 
 func newFakeBroker(t *testing.T, endOffset int64, batches ...kmsg.RecordBatch) string {
@@ -100,6 +102,9 @@ func (b *fakeBroker) serve(conn net.Conn) error {
 
 func (b *fakeBroker) answer(request kmsg.Request) kmsg.Response {
 	response := request.ResponseKind()
+	if b.intercept != nil && b.intercept(response) {
+		return response
+	}
 	switch request := request.(type) {
 	case *kmsg.ApiVersionsRequest:
 		for _, api := range [][2]int16{{1, 12}, {2, 6}, {3, 9}, {18, 3}} {

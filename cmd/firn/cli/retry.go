@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -16,14 +18,46 @@ func (s *Session) Retriable(err error) bool {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) { // kgo has confirmed it with new metadata
 		return false
 	}
-	return kerr.IsRetriable(err) || errors.Is(err, syscall.ECONNREFUSED) && len(s.DiscoveredBrokers()) != 1
+	return kerr.IsRetriable(err) || s.brokerDown(err)
+}
+
+// brokerDown reports whether a broker refuses connections while another could take over.
+func (s *Session) brokerDown(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) && len(s.DiscoveredBrokers()) != 1
 }
 
 // Retry repeats requests to partition leaders until they succeed, fail for good, or time out. kgo retries only some of
 // their errors: not OFFSET_NOT_AVAILABLE, a partition without a leader, or a leader that refuses connections.
-func (s *Session) Retry(attempt func() error) error {
+func (s *Session) Retry(attempt func() error) error { return s.retryWhile(s.Retriable, attempt) }
+
+// RetryCoordinator repeats a request while its coordinator refuses connections. kgo retries the other errors, but not
+// this one if a request can have several coordinators.
+func RetryCoordinator[T any](s *Session, request func() (T, error)) (response T, err error) {
+	err = s.retryWhile(s.brokerDown, func() (err error) {
+		if response, err = request(); s.brokerDown(err) {
+			s.forgetDeadCoordinators()
+		}
+		return err
+	})
+	return response, err
+}
+
+// forgetDeadCoordinators makes kgo look them up again. It does so after a retriable request to their broker has failed.
+func (s *Session) forgetDeadCoordinators() {
+	ctx, cancel := context.WithTimeout(s.Ctx, 500*time.Millisecond)
+	defer cancel()
+	var probes sync.WaitGroup
+	for _, broker := range s.DiscoveredBrokers() {
+		probes.Go(func() {
+			_, _ = broker.RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		})
+	}
+	probes.Wait()
+}
+
+func (s *Session) retryWhile(retriable func(error) bool, attempt func() error) error {
 	return retry.Do(s.Ctx, retry.Policy{
 		Backoff: retry.Backoff{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond},
-		Limit:   retry.SinceStart(retryTimeout), Retriable: s.Retriable, Interrupted: context.Cause,
+		Limit:   retry.SinceStart(retryTimeout), Retriable: retriable, Interrupted: context.Cause,
 	}, attempt)
 }

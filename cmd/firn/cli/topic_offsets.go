@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"errors"
 	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // The ListOffsets versions that brought the offsets of tiered storage (KIP-405, KIP-1005). A broker without them would
@@ -52,7 +54,16 @@ func ListTopicOffsets(client *Session, topics []string) TopicOffsets {
 func ListStartsAndEnds(client *Session, topics []string) TopicOffsets {
 	// Partial answers come with an error; what is in them is used, what is not is shown as unknown.
 	start, _ := client.Admin.ListStartOffsets(client.Ctx, topics...)
-	end, _ := client.Admin.ListEndOffsets(client.Ctx, topics...)
+	var end kadm.ListedOffsets
+	_ = client.Retry(func() (err error) { // waits for a new leader, but not for an offline partition
+		end, _ = client.Admin.ListEndOffsets(client.Ctx, topics...)
+		end.Each(func(listed kadm.ListedOffset) {
+			if errors.Is(listed.Err, kerr.OffsetNotAvailable) {
+				err = listed.Err
+			}
+		})
+		return err
+	})
 	return TopicOffsets{Start: ListedOffsets(start), End: ListedOffsets(end)}
 }
 

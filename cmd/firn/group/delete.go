@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -45,11 +47,25 @@ func deleteCommand() *cobra.Command {
 		}
 		defer client.Close()
 		// An error beside answers is that of a broker which did not give its own.
-		responses, err := client.Admin.DeleteGroups(client.Ctx, names...)
+		responses, err := deleteGroups(client, names)
 		if len(responses) == 0 && err != nil {
 			return nil, fmt.Errorf("delete groups: %w", cli.BrokerFailure(err))
 		}
 		return deletedGroups(names, responses)
+	})
+}
+
+// deleteGroups repeats the request only for the groups without a response.
+func deleteGroups(client *cli.Session, names []string) (kadm.DeleteGroupResponses, error) {
+	all, left := kadm.DeleteGroupResponses{}, slices.Clone(names)
+	return cli.RetryCoordinator(client, func() (kadm.DeleteGroupResponses, error) {
+		responses, err := client.Admin.DeleteGroups(client.Ctx, left...)
+		maps.Copy(all, responses)
+		left = slices.DeleteFunc(left, func(name string) bool {
+			_, done := all[name]
+			return done
+		})
+		return all, err
 	})
 }
 

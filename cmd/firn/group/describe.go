@@ -95,6 +95,10 @@ func describeCommand() *cobra.Command {
 // describeGroup finds a group's state and members. A group that does not exist is GROUP_ID_NOT_FOUND, also where the
 // cluster is older than that answer and calls it dead.
 func describeGroup(client *cli.Session, name string) (groupDescription, error) {
+	return cli.RetryCoordinator(client, func() (groupDescription, error) { return describeAnyType(client, name) })
+}
+
+func describeAnyType(client *cli.Session, name string) (groupDescription, error) {
 	described, err := describeConsumerGroup(client, name)
 	if err != nil {
 		// It is of the classic protocol, or the cluster knows no other.

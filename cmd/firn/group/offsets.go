@@ -26,7 +26,9 @@ type groupPartition struct {
 
 // committedOffsets are a group's, those without an offset left out: some brokers list them with −1.
 func committedOffsets(client *cli.Session, group string) (kadm.OffsetResponses, error) {
-	committed, err := client.Admin.FetchOffsets(client.Ctx, group)
+	committed, err := cli.RetryCoordinator(client, func() (kadm.OffsetResponses, error) {
+		return client.Admin.FetchOffsets(client.Ctx, group)
+	})
 	if err == nil {
 		err = committed.Error()
 	}

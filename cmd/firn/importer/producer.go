@@ -95,8 +95,14 @@ func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*prod
 	return p, nil
 }
 
+func (p *producer) fetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	return cli.RetryCoordinator(p.client, func() (kadm.OffsetResponses, error) {
+		return p.client.Admin.FetchOffsets(ctx, group)
+	})
+}
+
 func (p *producer) readPosition() error {
-	offsets, err := p.client.Admin.FetchOffsets(kadm.RequireStable(p.client.Ctx), p.group)
+	offsets, err := p.fetchOffsets(kadm.RequireStable(p.client.Ctx), p.group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil
 	}
@@ -111,7 +117,7 @@ func (p *producer) readPosition() error {
 // hasPosition reports whether another group has a committed position in the topic.
 func (p *producer) hasPosition(group string) (found bool, err error) {
 	err = p.ask("read the position in group "+group, func() error {
-		offsets, err := p.client.Admin.FetchOffsets(p.client.Ctx, group)
+		offsets, err := p.fetchOffsets(p.client.Ctx, group)
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			return nil
 		}

@@ -108,7 +108,9 @@ func (o *abortOutcomes) WriteText(w io.Writer) error {
 }
 
 func abortTransactions(client *cli.Session, ids []string) (*abortOutcomes, error) {
-	described, err := client.Admin.DescribeTransactions(client.Ctx, ids...)
+	described, err := cli.RetryCoordinator(client, func() (kadm.DescribedTransactions, error) {
+		return client.Admin.DescribeTransactions(client.Ctx, ids...)
+	})
 	if len(described) == 0 && err != nil {
 		return nil, fmt.Errorf("describe transactions: %w", cli.BrokerFailure(err))
 	}

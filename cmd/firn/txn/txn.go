@@ -64,7 +64,9 @@ func listCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		listed, err := client.Admin.ListTransactions(client.Ctx, *producers, *states)
+		listed, err := cli.RetryCoordinator(client, func() (kadm.ListedTransactions, error) {
+			return client.Admin.ListTransactions(client.Ctx, *producers, *states)
+		})
 		if err != nil {
 			return nil, fmt.Errorf("list transactions: %w", cli.BrokerFailure(err))
 		}
@@ -117,7 +119,9 @@ func describeCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		found, err := client.Admin.DescribeTransactions(client.Ctx, ids...)
+		found, err := cli.RetryCoordinator(client, func() (kadm.DescribedTransactions, error) {
+			return client.Admin.DescribeTransactions(client.Ctx, ids...)
+		})
 		if len(found) == 0 && err != nil {
 			return nil, fmt.Errorf("describe transactions: %w", cli.BrokerFailure(err))
 		}
