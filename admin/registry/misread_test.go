@@ -68,12 +68,27 @@ func TestTheContextOfAKeyDoesNotSelectTheSchemaOfAnotherTopic(t *testing.T) {
 }
 
 func TestAPermanentlyDeletedSubjectDoesNotBorrowFromAnotherContext(t *testing.T) {
-	t.Skip("after compaction nothing tells this topic from a renamed one, which must use the subject of another topic")
 	store := withContexts()
 	store.Cached().Apply(registry.Record{Key: []byte(`{"keytype":"SCHEMA","subject":":.eu:refunds-value","version":1}`)})
 	schemas := source{&Reader{store: store, topic: "refunds"}}
 	if got, err := schemas.Schema(t.Context(), schema.ID{Number: 1}); err == nil {
 		t.Errorf("got the schema of %s", got.Subject)
+	}
+}
+
+func TestATopicWithoutASubjectUsesOnlyIDsThatNoOtherContextHasPassed(t *testing.T) {
+	for other, want := range map[int]error{4: nil, 6: schema.ErrAmbiguous, 100_001: nil} {
+		state := registry.NewState()
+		storeVersion(state, "orders-value", 1, body(`"int"`, `"id":5`))
+		storeVersion(state, ":.eu:other-value", 1, body(`"long"`, fmt.Sprint(`"id":`, other)))
+		schemas := source{&Reader{store: memoryStore{state}, topic: "copy"}}
+		if _, err := schemas.Schema(t.Context(), schema.ID{Number: 5}); !errors.Is(err, want) {
+			t.Errorf("beside id %d: got %v, want %v", other, err, want)
+		}
+		storeVersion(state, "copy-value", 1, body(`"int"`, `"id":7`))
+		if _, err := schemas.Schema(t.Context(), schema.ID{Number: 5}); err != nil {
+			t.Errorf("with a subject, beside id %d: %v", other, err)
+		}
 	}
 }
 

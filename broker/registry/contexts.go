@@ -48,6 +48,31 @@ func (s *State) nextID(lastID int64) int64 {
 	return id
 }
 
+// idRange is a run of ids that a context assigns in order. Confluent Cloud starts at 100001, and others at 1.
+type idRange struct {
+	context string
+	block   int32
+}
+
+func rangeOf(context string, id int32) idRange { return idRange{context, id / 100_000} }
+
+// mayBeDeleted reports whether a context has assigned an id that it no longer has. holders are the id's versions.
+func (s *State) mayBeDeleted(id int32, holders []*Version) bool {
+	contexts := s.Contexts()
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.ContainsFunc(contexts, func(context string) bool {
+		return s.reached[rangeOf(context, id)] >= id && len(inContext(holders, context)) == 0
+	})
+}
+
+// contextsOf returns the contexts that have a subject for a topic's keys or values.
+func (s *State) contextsOf(topic string) []string {
+	return slices.DeleteFunc(s.Contexts(), func(context string) bool {
+		return len(lookUp(s, s.subjects, context+topic+"-key"))+len(lookUp(s, s.subjects, context+topic+"-value")) == 0
+	})
+}
+
 // usedElsewhere reports whether a subject's topic has a version's id for another schema, in any context.
 func (s *State) usedElsewhere(v *Version, subject string) bool {
 	return slices.ContainsFunc(lookUp(s, s.byID, v.ID), func(other *Version) bool {

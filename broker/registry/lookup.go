@@ -50,6 +50,10 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 		return Match{}, Errorf(AmbiguousID, "The id %s stands for different schemas in several subjects: add the "+
 			"parameter subject, or permanently delete the wrong version.", l)
 	}
+	if !final && l.Topic != "" && len(s.contextsOf(l.Topic)) == 0 && s.mayBeDeleted(l.ID, all) {
+		return Match{}, Errorf(AmbiguousID, "The topic has no subject, and the id %s may stand for a deleted schema of "+
+			"another context: append /contexts/NAME to the registry's URL, or register the topic's schema.", l)
+	}
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
 }
 
@@ -75,23 +79,19 @@ func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
 		all, final = within, true
 	}
 	own := filter(all, l.owns)
-	contexts := s.Contexts()
 	switch {
 	case len(own) > 0 && l.Topic != "":
 		return own, true
 	case len(own) > 0:
 		return inContext(own, own[0].context), true
-	case final || len(all) == 0 || len(contexts) == 1 || l.GUID != "" && l.Topic != "":
+	case final || len(all) == 0 || len(s.Contexts()) == 1 || l.GUID != "" && l.Topic != "":
 		return all, true
 	case l.GUID != "":
 		return inContext(all, all[0].context), true
 	case l.Topic == "":
 		return inContext(all, ""), false
 	}
-	contexts = slices.DeleteFunc(contexts, func(context string) bool {
-		return len(lookUp(s, s.subjects, context+l.Topic+"-key"))+len(lookUp(s, s.subjects, context+l.Topic+"-value")) == 0
-	})
-	return preferContexts(all, contexts), false
+	return preferContexts(all, s.contextsOf(l.Topic)), false
 }
 
 // preferContexts returns the versions in a topic's contexts, unless they are all of other topics while another context

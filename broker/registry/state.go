@@ -24,9 +24,10 @@ type State struct {
 	referrers index[key]
 	configs   map[string]Config
 	modes     map[string]string
-	spellings map[key][]string // keys in the log that differ from key.bytes
-	contexts  map[string]int   // the number of versions in each but the default
-	drafts    map[*Draft]bool  // the open ones
+	spellings map[key][]string  // keys in the log that differ from key.bytes
+	contexts  map[string]int    // the number of versions in each but the default
+	reached   map[idRange]int32 // the highest id that each range has had
+	drafts    map[*Draft]bool   // the open ones
 	sequence  sequence
 	stats     Stats
 	bytes     int64 // estimated memory of the versions, configurations and modes
@@ -59,6 +60,7 @@ func NewState() *State {
 		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
 		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{}, drafts: map[*Draft]bool{},
+		reached: map[idRange]int32{},
 	}
 }
 
@@ -185,6 +187,8 @@ func (s *State) put(v *Version) {
 		s.byGUID.add(guid, v)
 	}
 	s.count(v, 1)
+	ids := rangeOf(v.context, v.ID)
+	s.reached[ids] = max(s.reached[ids], v.ID)
 	s.byDigest.add(sum, v)
 	for _, ref := range v.targets() {
 		s.referrers.add(key{keySchema, ref.Subject, ref.Version}, v)
