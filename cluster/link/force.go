@@ -4,10 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -105,6 +108,7 @@ func (p *promotion) finishGroups(ctx context.Context, view sourceView) {
 		"all topics, and repeat later input, also with exactly-once settings"
 	if p.link == nil {
 		p.warn(atLeastOnce)
+		p.warnOfSkippedInput()
 		return
 	}
 	var topics, used []string
@@ -122,14 +126,47 @@ func (p *promotion) finishGroups(ctx context.Context, view sourceView) {
 	if len(groups) > 0 || err != nil {
 		p.warn(atLeastOnce)
 	}
+	if len(groups) > 0 || err != nil || len(p.Metadata.Image().Links()) > 1 { // another link may have the groups
+		p.warnOfSkippedInput()
+	}
 	for _, group := range groups {
-		if group.Here && len(group.WaitsFor) == 0 {
+		if group.OwnOffsets || group.Here && len(group.WaitsFor) == 0 {
 			used = append(used, group.Group)
 		}
 	}
 	if len(used) > 0 {
 		p.warn("these groups have already started here and keep their offsets; reset those whose output at the source was "+
 			"not copied: %s", listed(used))
+	}
+}
+
+// warnOfSkippedInput names the cases in which offsets do not wait for the output in the promoted topics.
+func (p *promotion) warnOfSkippedInput() {
+	const risk = "groups may skip input whose output is lost, so check their offsets"
+	img, own, sources := p.Metadata.Image(), map[kafka.TopicID]bool{}, map[string]bool{}
+	var separate, purged []string
+	for _, topic := range p.topics {
+		own[topic.ID], sources[topic.Link.SourceCluster] = true, true
+		if strings.HasSuffix(topic.Name, "-repartition") {
+			purged = append(purged, topic.Name)
+		}
+	}
+	for topic := range img.TopicInfos() {
+		if topic.Link != nil && sources[topic.Link.SourceCluster] && !own[topic.ID] && topic.Name != settings.RegistryTopic {
+			separate = append(separate, topic.Name)
+		}
+	}
+	if slices.Sort(separate); len(separate) > 0 {
+		p.warn("%s in the topics that are promoted separately: %s", risk, listed(separate))
+	}
+	if len(purged) > 0 {
+		p.warn("%s in the topics whose processed records Kafka Streams deletes: %s", risk, listed(purged))
+	}
+	if p.link != nil && p.link.Chain {
+		p.warn("%s: with --chain, the source may have had offsets before their output", risk)
+	}
+	if img.FeatureLevel(command.Feature) < command.Level9 {
+		p.warn("%s if a broker still runs release 0.4, which stores offsets before their output", risk)
 	}
 }
 

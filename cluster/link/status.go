@@ -75,6 +75,8 @@ type Warning struct {
 type Group struct {
 	Group                                   string
 	Share, Here, ActiveHere, ActiveAtSource bool
+	// OwnOffsets means that some offsets no longer follow the source. For Here, a waiting member is enough.
+	OwnOffsets bool
 	// WaitsFor are the topics whose copy must advance before a consumer gets the group's offsets here.
 	WaitsFor []string
 	// Behind is how long newer offsets than the stored ones have waited for the copy, and HeldBy some of its topics.

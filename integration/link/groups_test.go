@@ -134,8 +134,8 @@ func TestAGroupThatCommitsAtTheSourceWhileItIsReadHereIsNeverOverwritten(t *test
 		w.target.Commit("committer", "orders", 0, 3)
 		commitAll(5)
 		w.Equal("groups", w.status().Groups, []link.Group{
-			{Group: "committer", Here: true, ActiveAtSource: true},
-			{Group: "member", Here: true, ActiveHere: true, ActiveAtSource: true},
+			{Group: "committer", Here: true, OwnOffsets: true, ActiveAtSource: true},
+			{Group: "member", Here: true, OwnOffsets: true, ActiveHere: true, ActiveAtSource: true},
 			{Group: "unused", ActiveAtSource: true},
 		})
 		member.Close()

@@ -161,6 +161,7 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 			groups[id] = link.Group{
 				Group: id, Share: status.Share || there.share, Here: status.Here || members > 0, ActiveHere: members > 0,
 				ActiveAtSource: there.members || time.Since(there.movedAt) < activeFor, Rewound: there.rewound,
+				OwnOffsets: status.Here,
 			}
 		}
 	}))
