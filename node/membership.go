@@ -90,13 +90,9 @@ func balanceInterval(cfg *config.Config) time.Duration {
 	return cfg.Quorum.BalanceInterval
 }
 
-// topicConfig are the settings of a topic as the controller sees them: without its own if they cannot be resolved.
+// topicConfig are the settings of a topic as the controller sees them.
 func topicConfig(b *base.Base, img *image.Image, topic image.TopicInfo) settings.TopicConfig {
-	lookup := b.Layers(img).Lookup
-	cfg, err := settings.ResolveTopic(topic.Configs, lookup)
-	if err != nil {
-		cfg, _ = settings.ResolveTopic(nil, lookup) // whoever takes the topic over says so
-	}
+	cfg, _ := settings.ResolveReadable(topic.Configs, b.Layers(img).Lookup) // the replica manager logs the error
 	return cfg
 }
 

@@ -45,14 +45,12 @@ func (m *Manager) has(spec *image.Partition) bool {
 }
 
 func (m *Manager) resolve(img *image.Image, topic *image.Topic) *settings.TopicConfig {
-	broker := m.options.Layers(img).Lookup
-	cfg, err := settings.ResolveTopic(topic.Configs, broker)
+	cfg, err := settings.ResolveReadable(topic.Configs, m.options.Layers(img).Lookup)
 	if err != nil {
 		// The controller checked the settings before they were committed; a table that became stricter since then must
 		// not take the topic away.
-		m.options.Logger.Error("topic settings are no longer valid; using the broker's defaults",
+		m.options.Logger.Error("topic settings are no longer valid; retention is disabled until you correct them",
 			"topic", topic.Name, "err", err)
-		cfg, _ = settings.ResolveTopic(nil, broker)
 	}
 	return &cfg
 }

@@ -160,6 +160,24 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 	return t, r.err
 }
 
+// ResolveReadable is ResolveTopic for a topic that must be served even with an error. It then ignores only the
+// unreadable overrides, and disables retention, since one of them may have extended it.
+func ResolveReadable(overrides map[string]string, broker BrokerLookup) (TopicConfig, error) {
+	t, err := ResolveTopic(overrides, broker)
+	if err == nil {
+		return t, nil
+	}
+	readable := map[string]string{}
+	for name, value := range overrides {
+		if _, err := ResolveTopic(map[string]string{name: value}, NoBroker); err == nil {
+			readable[name] = value
+		}
+	}
+	t, _ = ResolveTopic(readable, broker)
+	t.RetentionMs, t.RetentionBytes, t.LocalRetentionMs, t.LocalRetentionBytes = noLimit, noLimit, noLimit, noLimit
+	return t, err
+}
+
 // ResolveMinInsyncReplicas is ResolveTopic for that setting alone, which a new controller looks up for every topic.
 func ResolveMinInsyncReplicas(overrides map[string]string, broker BrokerLookup) (int32, error) {
 	r := topicReader{overrides: overrides, broker: broker}

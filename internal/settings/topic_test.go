@@ -240,3 +240,11 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnreadableOverrideCostsNoRecords(t *testing.T) {
+	overrides := map[string]string{"retention.ms": "forever", "segment.ms": "never", "cleanup.policy": "compact", Hold: "true"}
+	got, err := ResolveReadable(overrides, NoBroker)
+	if err == nil || got.RetentionMs != -1 || got.SegmentMs <= 0 || got.CleanupDelete || !got.Hold {
+		t.Errorf("got %+v and %v", got, err)
+	}
+}

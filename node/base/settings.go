@@ -63,11 +63,7 @@ func (m *Metadata) Follow(img *image.Image) (notes []string) {
 
 // LogConfig gives the settings of the logs of a topic.
 func (m *Metadata) LogConfig(img *image.Image, topic *image.Topic) storage.Config {
-	broker := m.Layers(img).Lookup
-	cfg, err := settings.ResolveTopic(topic.Configs, broker)
-	if err != nil {
-		cfg, _ = settings.ResolveTopic(nil, broker) // the replica manager says so when it takes the topic over
-	}
+	cfg, _ := settings.ResolveReadable(topic.Configs, m.Layers(img).Lookup) // the replica manager logs the error
 	return replica.LogConfig(&cfg)
 }
 
