@@ -141,21 +141,12 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.addFirstUsers(ctx, first); err != nil {
 		return nil, err
 	}
+	if err := m.closeRestoredPorts(); err != nil {
+		return nil, err
+	}
 	m.warnOfIdleACLs()
 	m.Follow(m.Meta.Image()) // the notes are reported when the parts follow the metadata
 	return m, nil
-}
-
-func (o Options) makeMetadataDir() error {
-	err := vfs.MkdirAllDurable(o.FS, o.Config.MetadataDir)
-	if err != nil || !o.Config.Settings.NeedsMarker() {
-		return err
-	}
-	marker := path.Join(o.Config.MetadataDir, config.MarkerName)
-	if _, err := o.FS.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return vfs.WriteFileAtomic(o.FS, marker, nil)
 }
 
 // warnOfIdleACLs is for a node that has lost its security settings, as after a restore on another machine.

@@ -74,6 +74,8 @@ type Config struct {
 	HTTPHosts []string
 	// HTTPAccess says who may use the HTTP listener (firn.http.security.listener, firn.http.write, …).
 	HTTPAccess HTTPAccess
+	// ImagePorts says that the listeners are the defaults of firn's image, which are open without authentication.
+	ImagePorts bool
 	// PProf serves Go's profiles too (firn.http.pprof, false).
 	PProf bool
 	// Prices are those of the object store, for the console (firn.console.prices); nil: there are none.

@@ -2,11 +2,16 @@ package config
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 )
 
 // imageOrigin is the origin of the settings that openImagePorts chooses.
 const imageOrigin = "firn's image"
+
+// ImagePortsMark is the content of MarkerName while a node with data may use Config.ImagePorts. A start with other
+// listeners removes it, so that a node which later loses its settings opens no port.
+const ImagePortsMark = "default ports\n"
 
 // openImagePorts makes a single node in firn's image usable through `docker run -p`, which cannot reach the container's
 // loopback address. It does nothing if the operator has configured listeners or a cluster.
@@ -24,11 +29,11 @@ func (r *reader) openImagePorts(cfg *Config) {
 	case !private:
 		r.settings.note(closed, "its container is on the network of the host or of Kubernetes")
 		return
-	case hasData(cfg) && !exists(cfg.MetadataDir, MarkerName):
+	case hasData(cfg) && !hasImagePortsMark(cfg):
 		r.settings.warn(closed, "it has data from an earlier release or configuration")
 		return
 	}
-	r.settings.needsMarker = true
+	cfg.ImagePorts = true
 	choose := func(name, text string) bool {
 		_, explicit := r.settings.Lookup(name)
 		if !explicit {
@@ -41,7 +46,7 @@ func (r *reader) openImagePorts(cfg *Config) {
 		r.settings.note("clients are told to connect to 127.0.0.1:9092. If they use another host or port, set "+
 			"FIRN_ADVERTISED_LISTENERS=%s://HOST:PORT", Plaintext)
 	}
-	if choose("firn.registry.listener", ":8081") {
+	if portOf(cfg.HTTPListener) != "8081" && choose("firn.registry.listener", ":8081") {
 		cfg.RegistryListener = r.text("firn.registry.listener")
 	}
 	if choose("firn.http.listener", ":9644") {
@@ -50,6 +55,11 @@ func (r *reader) openImagePorts(cfg *Config) {
 			cfg.HTTPAccess.Write = true
 		}
 	}
+}
+
+func hasImagePortsMark(cfg *Config) bool {
+	content, err := os.ReadFile(filepath.Join(cfg.MetadataDir, MarkerName))
+	return err == nil && string(content) == ImagePortsMark
 }
 
 // hasPrivateNetwork reports whether other machines reach the container only through published ports. With

@@ -1,0 +1,42 @@
+package base
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+
+	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/node/config"
+)
+
+func (o Options) makeMetadataDir() error {
+	if err := vfs.MkdirAllDurable(o.FS, o.Config.MetadataDir); err != nil {
+		return err
+	}
+	return o.updateMarker(o.Config.ImagePorts)
+}
+
+// closeRestoredPorts keeps the image's defaults from serving a secured cluster's data without authentication.
+func (m *Metadata) closeRestoredPorts() error {
+	if img := m.Meta.Image(); !m.Restoring || img.ACLCount()+img.CredentialCount() == 0 {
+		return nil
+	}
+	return m.updateMarker(false)
+}
+
+// updateMarker records which defaults the next start may use. See config.MarkerName and config.ImagePortsMark.
+func (o Options) updateMarker(imagePorts bool) error {
+	name, want := path.Join(o.Config.MetadataDir, config.MarkerName), ""
+	if imagePorts {
+		want = config.ImagePortsMark
+	}
+	switch content, err := vfs.ReadFile(o.FS, name); {
+	case errors.Is(err, fs.ErrNotExist):
+		if !imagePorts && !o.Config.Settings.NeedsMarker() {
+			return nil
+		}
+	case err != nil, string(content) == want:
+		return err
+	}
+	return vfs.WriteFileAtomic(o.FS, name, []byte(want))
+}
