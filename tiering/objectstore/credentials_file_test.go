@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -59,4 +60,20 @@ func TestARotatedCredentialsFileIsReadAgain(t *testing.T) {
 		put("without the file")
 		put("without the file, again")
 	})
+}
+
+// A shell's <(command) gives such a file.
+func TestACredentialsFileThatCanBeReadOnlyOnceWorks(t *testing.T) {
+	setCredentials(t)
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	fmt.Fprint(w, "[default]\naws_secret_access_key=s\naws_access_key_id=id\n")
+	w.Close()
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", fmt.Sprint("/dev/fd/", r.Fd()))
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	mustOpen(t, "s3://bucket/own?endpoint=http://store:9000", newStandIn(t))
 }

@@ -106,3 +106,24 @@ func TestDirectRequestsGoWhereTheLibrarySendsItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestAContinuationTokenMayBeTheNextKeyOrARepeatedOne(t *testing.T) {
+	const a, b = "<Contents><Key>own/a</Key><Size>1</Size></Contents>", "<Contents><Key>own/b</Key><Size>1</Size></Contents>"
+	setCredentials(t)
+	for token, second := range map[string]string{"own/b": b, "own/a": a + b} {
+		network := newStandIn(t)
+		store, _ := mustOpen(t, "s3://bucket/own?endpoint=http://store:9000", network)
+		network.intercept = func(request *http.Request, _ []byte) *http.Response {
+			page := a + "<IsTruncated>true</IsTruncated><NextContinuationToken>" + token + "</NextContinuationToken>"
+			if request.URL.Query().Has("continuation-token") {
+				page = second
+			}
+			return answer(200, "<ListBucketResult>"+page+"</ListBucketResult>")
+		}
+		var got []string
+		err := store.List(t.Context(), "", "", func(o ObjectInfo) error { got = append(got, o.Key); return nil })
+		if err != nil || !slices.Equal(got, []string{"a", "b"}) {
+			t.Errorf("token %s: got %q: %v", token, got, err)
+		}
+	}
+}

@@ -24,7 +24,7 @@ func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(Obj
 		// SeaweedFS can list beyond the prefix, and with versioning it repeats the key that a page starts after. Callers
 		// delete what they list, so this does not depend on recognizing it.
 		objects := slices.DeleteFunc(page.objects, func(o ObjectInfo) bool {
-			return !strings.HasPrefix(o.Key, prefix) || o.Key == startAfter || o.Key == cursor
+			return !strings.HasPrefix(o.Key, prefix) || o.Key == startAfter || o.Key == cursor && o.Key <= previous
 		})
 		if byDirectory {
 			objects = sortedAfter(objects, startAfter)

@@ -31,9 +31,12 @@ func (r ruleScope) prefixes() []string {
 	return []string{cmp.Or(r.Filter.Prefix, r.Filter.And.Prefix, r.Prefix)}
 }
 
-// covers reports whether the rule can apply to firn's objects in a folder. They have no tags.
-func (r ruleScope) covers(folder string) bool {
-	return r.Status != "Disabled" && r.Filter.Tag.Key == "" && len(r.Filter.And.Tag) == 0 &&
+// covers reports whether the rule applies to a folder now.
+func (r ruleScope) covers(folder string) bool { return r.Status != "Disabled" && r.selects(folder) }
+
+// selects reports whether the rule's filter can match firn's objects in a folder. They have no tags.
+func (r ruleScope) selects(folder string) bool {
+	return r.Filter.Tag.Key == "" && len(r.Filter.And.Tag) == 0 &&
 		slices.ContainsFunc(r.prefixes(), func(prefix string) bool {
 			return strings.HasPrefix(prefix, below(folder)) || strings.HasPrefix(below(folder), prefix)
 		})
@@ -96,7 +99,7 @@ func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err
 	}
 }
 
-// replicas returns the buckets to which the store replicates a folder.
+// replicas returns the buckets to which the store replicates a folder. That of a disabled rule keeps its copies.
 func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err error) {
 	var found struct {
 		Rule []struct {
@@ -106,7 +109,7 @@ func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err
 	}
 	err = s.request(ctx, http.MethodGet, "", url.Values{"replication": {""}}, &found)
 	for _, rule := range found.Rule {
-		if rule.covers(folder) && !slices.Contains(buckets, rule.Bucket) {
+		if rule.selects(folder) && !slices.Contains(buckets, rule.Bucket) {
 			buckets = append(buckets, rule.Bucket)
 		}
 	}
@@ -116,5 +119,6 @@ func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err
 // isUnread reports whether an error leaves a setting unknown. Others say that the bucket or the store lacks it.
 func (s *S3) isUnread(err error) bool {
 	said := s.answer(err)
-	return err != nil && (!said.given() || kindOf(OpList, said.status, said.code) != nil)
+	return err != nil && (said.status < http.StatusBadRequest || isExpired(said.code) || said.code == codeBadRegion ||
+		kindOf(OpList, said.status, said.code) != nil)
 }

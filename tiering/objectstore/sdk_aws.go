@@ -115,14 +115,11 @@ func awsCredentials(provider aws.CredentialsProvider, options []func(*config.Loa
 		return func(ctx context.Context) (credentials, error) { return retrieve(ctx, provider) }
 	}
 	return func(ctx context.Context) (credentials, error) {
-		loaded, err := config.LoadDefaultConfig(ctx, options...)
-		if err != nil {
-			return credentials{}, fmt.Errorf("read the AWS configuration: %w", err)
+		// Without keys, as in a pipe or a file that is being replaced, the library would switch to the machine's role.
+		if loaded, err := config.LoadDefaultConfig(ctx, options...); err == nil && usesProfileKeys(loaded.Credentials) {
+			provider = loaded.Credentials // the cache runs one fetch at a time
 		}
-		if !usesProfileKeys(loaded.Credentials) { // a file that is being replaced must not switch to the machine's role
-			return credentials{}, errors.New("the AWS profile no longer has keys: restore them, or restart the process")
-		}
-		found, err := retrieve(ctx, loaded.Credentials)
+		found, err := retrieve(ctx, provider)
 		found.fromFile = true
 		return found, err
 	}

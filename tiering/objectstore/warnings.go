@@ -110,7 +110,7 @@ func (s *Store) KeptCopies(ctx context.Context) []string {
 func (s *Store) keptCopies(ctx context.Context) (copies []string, err error) {
 	replicas, err := s.s3.replicas(ctx, s.folder)
 	for _, bucket := range replicas {
-		copies = append(copies, "bucket "+bucket+", to which the store replicates objects")
+		copies = append(copies, "bucket "+bucket+", the destination of a replication rule")
 	}
 	if kept := s.traffic.product().keptCopies(); kept != "" {
 		copies = append(copies, kept)

@@ -106,6 +106,12 @@ func TestKeptCopiesFollowTheCurrentSettings(t *testing.T) {
 		expect()
 		network.respondTo("replication", 200, replicationRule)
 		expect("arn:aws:s3:::far")
+		network.respondTo("replication", 200, strings.Replace(replicationRule, "Enabled", "Disabled", 1))
+		expect("arn:aws:s3:::far") // which keeps what it has received
+		for code, status := range map[string]int{"InvalidToken": 400, "TemporaryRedirect": 307, codeBadRegion: 400} {
+			network.respondTo("replication", status, "<Error><Code>"+code+"</Code></Error>")
+			expect("could not be read")
+		}
 		network.poseAs("UploadServer")
 		network.respondTo("replication", 503, "")
 		expect("soft-deleted", "could not be read")
