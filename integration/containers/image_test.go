@@ -67,7 +67,7 @@ func TestLongARestoredNodeServesTheHost(t *testing.T) {
 	flags := "-p 9092:9092 -v " + bucket + ":/bucket -e FIRN_OBJECT_STORE=file:///bucket -e FIRN_TIER_ROLL_MS=1000"
 	run(t, flags)
 	roundTrip(t, "127.0.0.1:9092")
-	sh(t, "until firn tier ls t | grep 0–1; do sleep 1; done; docker stop firn; docker rm -v firn")
+	sh(t, "until docker logs firn 2>&1 | grep 'uploaded segment.*partition=t-0'; do sleep 1; done; docker stop firn; docker rm -v firn")
 	flags += " -v restored:/var/lib/firn"
 	sh(t, "docker run --rm "+flags+" firn restore")
 	run(t, flags)
