@@ -17,7 +17,10 @@ import (
 const FeatureName = "firn.version"
 
 // The highest feature levels of this release and of the next.
-const NewestLevel, NextLevel = registration.NewestLevel, registration.NewestLevel + 1
+const (
+	NewestLevel = registration.NewestLevel
+	NextLevel   = NewestLevel + 1
+)
 
 // The upgrade types of UpdateFeatures.
 const (
