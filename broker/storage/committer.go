@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,7 @@ const flushWorkers = 16
 type committer struct {
 	work  chan struct{} // a token while ready is not empty
 	alarm chan struct{} // a token when the earliest deadline has changed
+	idle  atomic.Int32  // the workers that wait for a token
 
 	mu    sync.Mutex   // guards the fields below and the queuePlace of all logs of the directory
 	ready []*residence // asked for first comes first
@@ -84,11 +86,15 @@ func (c *committer) schedule(r *residence, deadline time.Time) {
 // run flushes until ctx is done. What is still dirty then is left to Manager.Close.
 func (c *committer) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(1 + flushWorkers)
 	group.Go(func() error { return c.watchDeadlines(ctx) })
-	for range flushWorkers {
-		group.Go(func() error { return c.flushReady(ctx) })
-	}
+	c.addWorker(ctx, group)
 	return group.Wait()
+}
+
+// addWorker starts a flush worker, unless the group is at its limit.
+func (c *committer) addWorker(ctx context.Context, group *errgroup.Group) {
+	group.TryGo(func() error { return c.flushReady(ctx, group) })
 }
 
 // watchDeadlines moves logs whose time has come to the ready ones.
@@ -125,12 +131,17 @@ func (c *committer) expireDeadlines(now time.Time) (next time.Time, found bool) 
 
 // flushReady is one worker. A failed flush has taken its directory offline and told everybody, so the worker goes on:
 // what follows is refused at once.
-func (c *committer) flushReady(ctx context.Context) error {
+func (c *committer) flushReady(ctx context.Context, group *errgroup.Group) error {
 	for {
+		c.idle.Add(1)
 		select {
 		case <-ctx.Done():
+			c.idle.Add(-1)
 			return nil
 		case <-c.work:
+		}
+		if c.idle.Add(-1) == 0 { // the next log must not wait for this flush
+			c.addWorker(ctx, group)
 		}
 		for r := c.take(); r != nil && ctx.Err() == nil; r = c.take() {
 			_ = r.log.Flush() // reported by directory.fail, and to every caller by Log.Err
