@@ -72,7 +72,7 @@ func expectFinding(c *testbed.Cluster, by int, check string, about int) {
 	}
 }
 
-// keepsWriting sends records for a while, and checks that none of them waits for longer than a fail-over may take.
+// keepsWriting sends records for a while, and checks that none of them waits for longer than a failover may take.
 func (l *load) keepsWriting(c *testbed.Cluster, lasts time.Duration) {
 	c.Helper()
 	for end := time.Now().Add(lasts); time.Now().Before(end); c.Sleep(500 * time.Millisecond) {

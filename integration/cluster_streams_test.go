@@ -111,7 +111,7 @@ func TestAStreamsGroupThroughFailOverAndRestore(t *testing.T) {
 		lost := a.coordinator
 		c.Crash(machine.LoseAllUnsynced, lost)
 		c.Sleep(15 * time.Second)
-		testbed.ExpectEqual(t, "after the fail-over", describe().Streams, before.Streams)
+		testbed.ExpectEqual(t, "after the failover", describe().Streams, before.Streams)
 		a.findCoordinator()
 		runThreads(c, 12, a) // b's session ends
 		testbed.ExpectEqual(t, "tasks", streamsinfo.TaskNames(a.active), []string{"0_0", "0_1", "1_0", "1_1"})

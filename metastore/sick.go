@@ -67,7 +67,7 @@ func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 }
 
 // probeDisk keeps a leader's disk in use. The timeout of an idle disk that hangs would else start only with the next
-// command, which is likely a fail-over that producers wait for.
+// command, which is likely a failover that producers wait for.
 func (s *Store) probeDisk(running *raft.Raft) {
 	if s.options.Cluster == nil || s.options.Cluster.DiskTimeout == 0 {
 		return
