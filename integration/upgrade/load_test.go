@@ -33,8 +33,9 @@ type place struct {
 // record is its offset, if none is lost or stored twice.
 type load struct {
 	*user
-	stop    context.CancelFunc
-	writing sync.WaitGroup
+	stop        context.CancelFunc
+	writing     sync.WaitGroup
+	closeMember func()
 
 	mu       sync.Mutex // guards the fields below
 	rounds   int64      // in which each partition has acknowledged a record
@@ -59,6 +60,7 @@ func startLoad(t *testing.T, replicas int16, brokers ...string) *load {
 	producer := l.clientOf(brokers, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
 	member := l.clientOf(brokers, kgo.ConsumerGroup(loadGroup), kgo.ConsumeTopics(localTopic, tieredTopic),
 		kgo.AutoCommitInterval(200*time.Millisecond))
+	l.closeMember = sync.OnceFunc(member.Close)
 	var writing context.Context
 	var reading sync.WaitGroup
 	writing, l.stop = context.WithCancel(t.Context())
@@ -66,7 +68,7 @@ func startLoad(t *testing.T, replicas int16, brokers ...string) *load {
 	reading.Go(func() { l.consume(member) })
 	t.Cleanup(func() {
 		producer.Close()
-		member.Close()
+		l.closeMember()
 		l.writing.Wait()
 		reading.Wait()
 	})
@@ -114,6 +116,9 @@ func (l *load) write(ctx context.Context, producer *kgo.Client) {
 func (l *load) consume(member *kgo.Client) {
 	for l.t.Context().Err() == nil {
 		fetches := member.PollFetches(l.t.Context())
+		if fetches.IsClientClosed() {
+			return
+		}
 		var lost *kgo.ErrDataLoss
 		if err := fetches.Err(); errors.As(err, &lost) {
 			l.t.Error(err)
