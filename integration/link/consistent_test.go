@@ -318,6 +318,7 @@ func TestAShareGroupWithoutLagRepeatsNothingAlthoughItsStartOffsetTrails(t *test
 		w.source.setShareStart("finished", 6)
 		w.source.setShareStart("lagging", 5)
 		w.Equal("without lag", w.target.takeShared("finished"), "")
+		time.Sleep(time.Minute + twoGroupPolls) // the link polls it without lag, and then with lag: that is no activity
 		w.source.Write("orders", 0, "g")
 		w.Equal("its next record", w.target.takeShared("finished"), "6:g")
 		w.Equal("with lag", w.target.takeShared("lagging"), "4:e 5:f 6:g")

@@ -157,6 +157,7 @@ func (f *Follower) readsAny(img *image.Image, l *image.Link) bool {
 type reading struct {
 	offsets []group.SourceOffset // in the topics that the link reads
 	commits []source.Commit      // in all topics
+	sum     int64                // of offsets, without Commit.Advanced: new records change that while the group is idle
 	share   bool
 	absent  bool // it has none in any topic
 	err     error
@@ -191,6 +192,7 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 		for _, commit := range result.Value {
 			topic, found := topics[commit.Topic]
 			if found && topic.Has(commit.Partition) && (topic.Linked() || int(commit.Partition) < len(topic.Link.Cuts)) {
+				one.sum += commit.Offset - commit.Advanced
 				one.offsets = append(one.offsets, group.SourceOffset{
 					TopicPartition: commit.TopicPartition, TopicID: topic.ID, Offset: commit.Offset, Metadata: commit.Metadata,
 					Pending: commit.Pending,

@@ -169,10 +169,7 @@ func (s *survey) note(readings map[string]reading, before *survey) {
 	for id, read := range readings {
 		one, last := s.groups[id], before.groups[id]
 		one.absent, one.count, one.movedAt = read.absent, len(read.offsets), last.movedAt
-		one.rewound = source.AnyRewound(read.commits)
-		for _, offset := range read.offsets {
-			one.sum += offset.Offset
-		}
+		one.rewound, one.sum = source.AnyRewound(read.commits), read.sum
 		if one.count > 0 && (last.absent || one.count == last.count && one.sum != last.sum) {
 			one.movedAt = time.Now()
 		}

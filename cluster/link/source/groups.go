@@ -72,8 +72,9 @@ type Commit struct {
 	kafka.TopicPartition
 	Offset   int64
 	Metadata string
-	Pending  bool // a transaction is about to replace the offset, which is therefore not reported
-	Rewound  bool // Resolve has moved it back to the end of its leader epoch
+	Pending  bool  // a transaction is about to replace the offset, which is therefore not reported
+	Rewound  bool  // Resolve has moved it back to the end of its leader epoch
+	Advanced int64 // what ShareStarts has added to the offset that the source reports
 
 	epoch    kafka.LeaderEpoch // of the last consumed record, or -1
 	finished bool              // a share group has no lag

@@ -24,7 +24,8 @@ func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Re
 	for id, result := range c.describeShares(ctx, slices.Sorted(maps.Keys(again))) {
 		for i, start := range result.Value {
 			if end := ends[start.TopicPartition]; start.finished && end.Err == nil {
-				result.Value[i].Offset = max(start.Offset, end.Value.Offset)
+				result.Value[i].Advanced = max(end.Value.Offset-start.Offset, 0)
+				result.Value[i].Offset += result.Value[i].Advanced
 			}
 		}
 		results[id] = result
