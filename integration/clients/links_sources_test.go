@@ -86,7 +86,7 @@ func TestLongLinkFromTheAPIVersionsOfKafka24(t *testing.T) {
 }
 
 // A Java consumer waits forever if its commit has a leader epoch above the partition's. If the epoch is below the log's
-// first, it goes back to the first record.
+// first, it goes back to the first record, as after an unclean election. A copied offset must do the same.
 func TestLongLinkCommitsWithLeaderEpochsAboveAndBelow(t *testing.T) {
 	m := startRestartableMigration(t)
 	m.serveTarget()
@@ -102,28 +102,39 @@ func TestLongLinkCommitsWithLeaderEpochsAboveAndBelow(t *testing.T) {
 	m.awaitCopies("orders")
 
 	records := make(chan heard, 100)
-	consumers := openJava("clients")(t, m.target.Node).(grouping).crew(t, records)
-	expectThirdRecord := func(group string) {
+	consumers := openJava("clients")(t, m.source.Node).(grouping).crew(t, records)
+	expectRecord := func(group string) {
+		want := heard{Member: group, Offset: 2, Value: "c"}
+		if strings.HasPrefix(group, "below") {
+			want.Offset, want.Value = 0, "a"
+		}
 		consumers.join(group, group, "orders", classic)
 		select {
 		case h := <-records:
-			m.must(differs(h, heard{Member: group, Offset: 2, Value: "c"}))
+			m.must(differs(h, want))
 		case <-time.After(patience):
 			t.Fatalf("%s reads nothing", group)
 		}
 		consumers.leave(group)
+		for range 2 - want.Offset { // the rest of its batch
+			<-records
+		}
 	}
+	m.source.commit("below-at-kafka", "orders", 2, 0)
+	expectRecord("below-at-kafka")
+
+	consumers = openJava("clients")(t, m.target.Node).(grouping).crew(t, records)
 	epochs := map[string]int32{"below": 0, "current": epoch, "above": 5000}
 	for name, epoch := range epochs {
 		m.source.commit(name+"-promoted", "orders", 2, epoch)
 		m.source.commit(name, "orders", 2, epoch)
-		expectThirdRecord(name)
+		expectRecord(name)
 	}
 	m.must(differs(m.target.leaderEpoch("orders") >= epoch, true))
 	m.link("promote").Output(t)
 	m.broker.Kill()
 	for name := range epochs {
-		expectThirdRecord(name + "-promoted")
+		expectRecord(name + "-promoted")
 	}
 	m.must(differs(m.target.leaderEpoch("orders") >= epoch+1000, true))
 }
