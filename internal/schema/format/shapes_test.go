@@ -73,6 +73,7 @@ func protobufShapes() []shape {
 		{proto3 + `message M{}`, 0},
 		{proto3 + `import "google/protobuf/timestamp.proto";import "confluent/type/decimal.proto";message M{int32 a=1[(confluent.field_meta)={doc:"a"}];}`, 0},
 		{proto3 + "message M {\n|  optional string field_@ = ^; // What it means.\n|}", 5000},
+		{proto3 + `message M{|optional string same=^;|}`, 5000},
 		{proto3 + `|message M@{}|`, 2000},
 		{proto3 + `message M{|map<int32,M>f@=^;|}`, 1000},
 		{proto3 + `message ~{|map<int32,int32>f@=^;|}`, 1000},

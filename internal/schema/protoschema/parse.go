@@ -94,6 +94,24 @@ func prepare(node ast.Node, scopeLength int) error {
 			return err
 		}
 	}
+	return checkOptionalNames(parent.Children())
+}
+
+// checkOptionalNames rejects repeated names of optional fields. The parser would first take cubic time to find a unique
+// name for the oneof of each.
+func checkOptionalNames(members []ast.Node) error {
+	seen := map[string]bool{}
+	for _, member := range members {
+		field, ok := member.(*ast.FieldNode)
+		if !ok || !field.Label.IsPresent() || field.Label.Val != "optional" {
+			continue
+		}
+		name := field.Name.Val
+		if seen[name] {
+			return fmt.Errorf("the field %q is already defined: rename or remove one", name)
+		}
+		seen[name] = true
+	}
 	return nil
 }
 
