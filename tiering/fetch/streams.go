@@ -148,7 +148,8 @@ func (a *streams) count(s *stream, flow any) (flows, streams int64) {
 		s.epoch = a.epoch
 		a.seen[flow]++
 	}
-	return int64(max(len(a.seen), len(a.before))), max(a.seen[flow], a.before[flow], 1)
+	// Both maps may be empty after the clock was set back.
+	return int64(max(len(a.seen), len(a.before), 1)), max(a.seen[flow], a.before[flow], 1)
 }
 
 // take removes the stream that an offset belongs to, or makes one, for whose sake the oldest may go.
