@@ -85,3 +85,23 @@ func TestPurgeReadsAllPagesOfVersions(t *testing.T) {
 		t.Errorf("deleted %d versions, and left %v: %v", deleted, left, err)
 	}
 }
+
+// Each deletion adds a delete marker. Removing the newest makes the next one current, and versitygw brings the object
+// back if that one is removed at the same time.
+func TestPurgeBringsBackNoObjectThatWasDeletedTwice(t *testing.T) {
+	s3 := ServeVersionedS3(t, testBucket)
+	setS3Environment(t, s3)
+	store, err := openBucket(t, s3.URL(testBucket, s3Folder), io.Discard)
+	orFail(t, err)
+	var keys []string
+	for i := range 200 {
+		keys = append(keys, fmt.Sprint("t/", i))
+		s3.put(t, s3Folder+"/"+keys[i], "secret")
+	}
+	orFail(t, store.Delete(t.Context(), keys...))
+	orFail(t, store.Delete(t.Context(), keys...))
+	deleted, err := objectstore.Purge(t.Context(), store, "t/", nil)
+	if left := filesWith(t, "secret", s3.Dir, s3.Versions); deleted != 3*len(keys) || err != nil || len(left) > 0 {
+		t.Errorf("deleted %d versions, and left %d files: %v", deleted, len(left["plain"]), err)
+	}
+}

@@ -82,7 +82,7 @@ func (p *versionPage) each(visit func(version Version, current bool) bool) (bool
 		key, err := p.decode(entry.Key)
 		version := Version{Key: key, ID: cmp.Or(entry.ID, entry.Generation), Generation: entry.ID == ""}
 		current := entry.IsLatest == nil || *entry.IsLatest
-		if i >= len(p.Version) {
+		if i >= len(p.Version) && current {
 			version.Kind, current = DeleteMarker, false
 		}
 		if err != nil || !visit(version, current) {

@@ -33,7 +33,8 @@ type VersionKind int
 
 // The kinds of versions.
 const (
-	// Noncurrent is the content of an object that was deleted or overwritten.
+	// Noncurrent is a version that a newer one hides. That includes older delete markers: they must go before the newest,
+	// because a store may bring the object back if a marker is deleted while it becomes current.
 	Noncurrent VersionKind = iota
 	// DeleteMarker hides the older versions of its key. Deleting it first would bring the object back.
 	DeleteMarker
