@@ -5,6 +5,7 @@ package integration
 import (
 	"bytes"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,4 +82,35 @@ func TestAnErasedKeyDoesNotReturnFromALogThatContradictsTheBucket(t *testing.T) 
 			c.Errorf("the erased key was copied to %v", folders)
 		}
 	})
+}
+
+func TestALeaderThatEndsBeforeTheBucketReportsALossOnlyIfItHadDiverged(t *testing.T) {
+	for name, own := range map[string]int{"behind": 0, "diverged": 10} {
+		t.Run(name, func(t *testing.T) {
+			testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+				c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1"}))
+				elect := func(broker int) {
+					c.Begin(broker)
+					c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+					c.Sleep(20 * time.Second)
+				}
+				sent := c.ProduceBatches("t", 0, 0, 20)
+				c.Sleep(time.Minute)
+				c.Stop(2)
+				c.BreakBucket(new(objectstore.Refuse()))
+				c.ProduceBatches("t", 0, 1000, own)
+				c.Stop(1)
+				c.BreakBucket(nil)
+				elect(2)
+				sent = append(sent, c.ProduceBatches("t", 0, 20, 20)...)
+				c.Within(3*time.Minute, "all records are uploaded", func() bool { return c.TierOfT().End == 40 })
+				c.Stop(2)
+				elect(1)
+				testbed.ExpectSame(c.T, c.Read("t", 0, 0), sent)
+				if found := c.Findings(4); strings.Contains(found, "records_lost") != (own > 0) {
+					c.Errorf("%d committed records are lost, and health reports: %s", own, found)
+				}
+			})
+		})
+	}
 }

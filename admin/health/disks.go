@@ -130,7 +130,7 @@ func (j *judge) recordsLost() {
 			"{directory|directories} ending in `-lost-damaged`.")
 	}
 	if unkept := j.topicsWith(func(r *Report) []Trouble { return r.Unkept }); unkept.count > 0 {
-		what += " There was no room for a complete copy on " + ids("broker", unkept.brokers) + "."
+		what += " There is no complete copy on " + ids("broker", unkept.brokers) + "."
 		advice = append(advice, "The broker has logged the lost offsets, and reports the missing copy until it restarts.")
 	}
 	j.find("records_lost", view.Warning, s, what, strings.Join(advice, " "))

@@ -65,7 +65,7 @@ type Report struct {
 	Offline, SetAside, Uploads, StuckMoves []Trouble
 	// Lost are its directories with committed records that a leader lacked. The reason is a path.
 	Lost []Trouble `json:",omitempty"`
-	// Unkept are the partitions with such records for which its disk had no room.
+	// Unkept are the partitions with such records of which it has no complete copy.
 	Unkept []Trouble `json:",omitempty"`
 	// Corrupt are the partitions that it leads and that have offsets which were corrupt before their upload.
 	Corrupt []Trouble `json:",omitempty"`

@@ -82,7 +82,7 @@ func TestWhatIsSaid(t *testing.T) {
 	}{
 		{func(*Facts) {}, "", "The cluster is healthy (3 of 3 brokers, 1 topic, 3 partitions)."},
 		{func(f *Facts) { f.Reports[1].Unkept = trouble("orders") }, "warning records_lost",
-			"There was no room for a complete copy on broker 2."},
+			"There is no complete copy on broker 2."},
 		{func(f *Facts) { f.Quorum.Leader = kafka.NoBroker }, "critical quorum_without_leader", "Start a majority of the voters 1, 2 and 3,"},
 		{func(f *Facts) { f.Quorum.Nodes[2].HeardMs = 0 }, "warning voters_missing",
 			"has lost contact with voter 3. The quorum cannot tolerate the loss of another voter. Start it. If a node is permanently lost, run `firn cluster remove-voter 3`."},

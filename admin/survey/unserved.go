@@ -47,7 +47,7 @@ func (w *Watch) lost() []health.Trouble {
 	return found.list()
 }
 
-// unkept lists the topics with lost records for which the disk had no room.
+// unkept lists the topics with lost records of which there is no complete copy.
 func (w *Watch) unkept() []health.Trouble {
 	found := troubles{}
 	for _, tp := range w.Logs.Unkept() {

@@ -31,6 +31,7 @@ type Log struct {
 	suspect        atomic.Bool // a segment was found damaged or missing: see damage.go
 	forgetful      atomic.Bool // it does not know what came before it: see recall.go
 	lacksEpochs    atomic.Bool // its log start offset has moved back: see recallepochs.go
+	discarded      atomic.Pointer[discardedRange]
 
 	// Copies of what the lock guards, for those who only look.
 	logStart      atomic.Int64

@@ -50,15 +50,21 @@ func (m *Manager) noteLost(folder string) {
 // disk has no room for all of them, it keeps the first segments and returns ErrNoSpace too. A retry makes no new copy.
 func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	folder, err := m.copyLost(l, from)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if errors.Is(err, ErrNoSpace) && !slices.Contains(m.unkept, l.topicPartition) {
-		m.unkept = append(m.unkept, l.topicPartition)
+	if errors.Is(err, ErrNoSpace) {
+		m.noteUnkept(l.topicPartition)
 	}
 	return folder, err
 }
 
-// Unkept returns the partitions for which KeepLost has returned ErrNoSpace since the start.
+func (m *Manager) noteUnkept(tp kafka.TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !slices.Contains(m.unkept, tp) {
+		m.unkept = append(m.unkept, tp)
+	}
+}
+
+// Unkept returns the partitions that have lost committed records without a complete copy since the start.
 func (m *Manager) Unkept() []kafka.TopicPartition {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -104,7 +104,7 @@ type Manager struct {
 	moves     map[kafka.TopicIDPartition]*move
 	preferred map[kafka.TopicPartition]*directory // of partitions that are not here
 	damaged   map[string]*directory               // folders of replaced logs, by name
-	unkept    []kafka.TopicPartition              // their lost records did not fit on the disk
+	unkept    []kafka.TopicPartition              // their lost records have no complete copy
 	lost      []string                            // paths of the directories with lost records
 	parked    map[kafka.TopicIDPartition]*parked
 	loaded    bool

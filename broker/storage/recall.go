@@ -117,7 +117,7 @@ func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	for i, l := range logs {
 		group.Go(func() error {
 			if l.forgetful.Load() {
-				if errs[i] = l.recallPast(ctx, recall); errs[i] != nil {
+				if errs[i] = l.recallPast(ctx, m.comparingDiscarded(l, recall)); errs[i] != nil {
 					return errs[i]
 				}
 			}

@@ -1,0 +1,42 @@
+package storage
+
+import (
+	"context"
+
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// discardedRange describes committed records that a log has discarded without a copy.
+type discardedRange struct {
+	history   epochs.History
+	from, end int64
+}
+
+// NoteDiscard is called before a log restarts at the remote end offset. Only the bucket's leader epochs show whether it
+// was behind or had diverged, so its committed records from an offset on are compared once those have been read.
+func (l *Log) NoteDiscard(from int64) {
+	if history, end := l.Epochs(), l.HighWatermark(); from < end {
+		l.discarded.Store(&discardedRange{history: history.Through(history.At(end - 1)), from: from, end: end})
+	}
+}
+
+// comparingDiscarded returns a Recall that also reports the discarded records of a log that the bucket does not have.
+func (m *Manager) comparingDiscarded(l *Log, recall Recall) Recall {
+	return func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error) {
+		restored, err := recall(ctx, id, endOffset)
+		if err != nil {
+			return nil, err
+		}
+		d := l.discarded.Swap(nil)
+		if d == nil {
+			return restored, nil
+		}
+		if from := max(d.from, l.LogStartOffset(), d.history.CommonEnd(restored.Epochs, d.end)); from < d.end {
+			m.env.logger.Warn("committed records are lost: the discarded local log had diverged from tiered storage",
+				"partition", l.topicPartition.String(), "from", from, "records", d.end-from)
+			m.noteUnkept(l.topicPartition)
+		}
+		return restored, nil
+	}
+}
