@@ -31,18 +31,19 @@ func intoAnotherNode(t *testing.T, before func(c *testbed.Cluster), after func(c
 	})
 }
 
-func addToNode(c *testbed.Cluster, options firn.RestoreOptions) {
+func addToNode(c *testbed.Cluster, options firn.RestoreOptions) *firn.RestoreReport {
 	c.Helper()
 	c.Stop(4)
-	c.Restore(4, options)
+	report := c.Restore(4, options)
 	c.Begin(4)
+	return report
 }
 
 func TestARestoreDoesNotReplaceADeletedTopicThatCanBeBroughtBack(t *testing.T) {
 	var sent []*kgo.Record
 	write := func(c *testbed.Cluster) { sent = append(sent, c.ProduceBatches("t", 0, len(sent), 20)...) }
 	intoAnotherNode(t, write, func(c *testbed.Cluster, options firn.RestoreOptions) {
-		addToNode(c, options)
+		testbed.ExpectEqual(t, "a warning about producers", addToNode(c, options).Topics[0].MayForgetProducers, false)
 		ceiling := c.CeilingOf("t")
 		write(c)
 		testbed.ExpectEqual(t, "first new offset", sent[20].Offset, ceiling)
@@ -94,7 +95,7 @@ func TestARestoredTopicTakesNoProducerOfTheNodeForAnOldOne(t *testing.T) {
 		send(c, 0, "old")
 		send(c, ofOwnRange, "retried")
 	}, func(c *testbed.Cluster, options firn.RestoreOptions) {
-		addToNode(c, options)
+		testbed.ExpectEqual(t, "a warning about producers", addToNode(c, options).Topics[0].MayForgetProducers, true)
 		send(c, ofOwnRange, "retried")
 		testbed.ExpectEqual(t, "the end after a retry", c.EndOf("t", 0), 2)
 		topic, _ := c.Inspect(4).Image().Topic("t")

@@ -86,6 +86,8 @@ type RestoredTopic struct {
 	Partitions []RestoredPartition `json:"partitions"`
 	// TieredAgain says that tiered storage was being disabled, and that the restore enables it again.
 	TieredAgain bool `json:"tiered_again,omitempty"`
+	// MayForgetProducers says that retries of producers with ids from Kafka or release 0.1 may be stored twice.
+	MayForgetProducers bool `json:"may_forget_producers,omitempty"`
 }
 
 // RestoredPartition is a partition that comes back with the offsets from Start up to, and without, End.
@@ -173,7 +175,7 @@ func timeText(ms int64) string {
 func restoredTopic(topic *plan.Topic) RestoredTopic {
 	restored := RestoredTopic{
 		Name: topic.Name, ID: topic.ID.String(), Tiered: topic.Tiered, Partitions: []RestoredPartition{},
-		TieredAgain: topic.TieredAgain,
+		TieredAgain: topic.TieredAgain, MayForgetProducers: topic.MayForgetProducers(),
 	}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]

@@ -103,7 +103,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	if last != nil {
 		to.Epochs = last.LeaderEpochs
 		if last.EndOffset == to.End {
-			to.Producers = producersOf(last, from.LeaderEpoch)
+			to.Producers, to.SharedProducerIDs = producersOf(last, from.LeaderEpoch), hasSharedIDs(last.ProducerSnapshot)
 		}
 	}
 	for _, item := range to.Items {

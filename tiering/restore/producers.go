@@ -29,14 +29,25 @@ func WithoutSharedIDs(snapshot []byte) []byte {
 	if err != nil { // there is none
 		return snapshot
 	}
-	shared := func(e storage.SnapshotEntry) bool { return image.ProducerIDRange(e.ProducerID) == 0 }
 	entries = slices.DeleteFunc(entries, func(e storage.SnapshotEntry) bool {
-		return shared(e) && e.TxnFirstOffset < 0
+		return isSharedID(e) && e.TxnFirstOffset < 0
 	})
 	for i := range entries {
-		if shared(entries[i]) {
+		if isSharedID(entries[i]) {
 			entries[i].LastSequence = record.NoSequence
 		}
 	}
 	return storage.AppendProducerSnapshot(nil, entries)
+}
+
+func isSharedID(e storage.SnapshotEntry) bool { return image.ProducerIDRange(e.ProducerID) == 0 }
+
+func hasSharedIDs(snapshot []byte) bool {
+	entries, err := storage.ParseProducerSnapshot(snapshot)
+	return err == nil && slices.ContainsFunc(entries, isSharedID)
+}
+
+// MayForgetProducers reports whether the restored topic, or a new replica of it, may not recognize some retries.
+func (t *Topic) MayForgetProducers() bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SharedProducerIDs })
 }

@@ -89,6 +89,7 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 		"add --rewind-groups complete.":                         {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true},
 		"WARNING: below feature level 9, new records get":       {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
 		"WARNING: groups may be ahead":                          {Offsets: 1},
+		"stop the old producers of: a.":                         {Topics: []firn.RestoredTopic{{Name: "a", MayForgetProducers: true}, {Name: "b"}}},
 		"Added 0 topics to cluster bb":                          {AddedToNode: true, Cluster: "bb"},
 		"do not run the restore on them":                        {OtherNodes: true},
 		"that node's directories must be emptied":               {RestoredBefore: true},

@@ -93,6 +93,19 @@ func (r *restoreResult) writeLoss(w io.Writer) error {
 	return nil
 }
 
+func (r *restoreResult) writeForgottenProducers(w io.Writer) {
+	var topics []string
+	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
+		if topic.MayForgetProducers {
+			topics = append(topics, topic.Name)
+		}
+	}
+	if len(topics) > 0 {
+		fmt.Fprintf(w, "WARNING: producers with ids from Kafka or from a cluster that 0.1 created may be forgotten, and "+
+			"their retries\nstored twice. Before the node starts, stop the old producers of: %s.\n", strings.Join(topics, ", "))
+	}
+}
+
 func (r *restoreResult) writeLimits(w io.Writer) {
 	if len(r.Limits) > 0 {
 		fmt.Fprintln(w)

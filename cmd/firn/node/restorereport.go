@@ -34,6 +34,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	}
 	r.writeDeleted(w)
 	r.writeDamage(w)
+	r.writeForgottenProducers(w)
 	r.writeCompleteness(w)
 	fmt.Fprintf(w, "\n%s of %s.\n", cli.Counted(r.Offsets, "committed offset"), cli.Counted(r.Groups, "group"))
 	if r.ACLs+r.Credentials+r.Quotas > 0 {
