@@ -120,3 +120,36 @@ func TestAPartialCountOfEarlierMisfitsCausesAWarning(t *testing.T) {
 		w.checkNoted("not counted in 1 file", partial)
 	}
 }
+
+func TestARowFromBeforeAllRememberedRemovalsCausesAWarning(t *testing.T) {
+	w := newKeyedWorld(t, 2)
+	w.clock = 100
+	for n := range 32_769 {
+		w.put(0, fmt.Sprint("k", n), "")
+	}
+	w.export()
+	w.put(1, "recent", "v")
+	w.export()
+	w.checkNoted("deleted keys may have returned", false)
+	w.clock = 0
+	w.put(1, "k0", "older")
+	w.export()
+	w.checkNoted("deleted keys may have returned: the run adds 1 row", true)
+}
+
+func TestARemovalOutlastsTheErasureOfAnotherKey(t *testing.T) {
+	t.Skip("open defect: an erasure cannot select among the hashes of removed keys, so it deletes all of them")
+	w := newKeyedWorld(t, 2)
+	w.clock = 100
+	w.put(0, "k", "")
+	w.put(0, "stays", "v")
+	w.export()
+	_, err := w.process(w.bucket).Erase(t.Context(), w.wanted(),
+		Erasure{ID: "e", Selects: func(_ int32, _ int64, key []byte) bool { return string(key) == "other" }})
+	must(t, err)
+	w.clock = 0
+	w.put(1, "k", "older")
+	delete(w.model, "k")
+	w.export()
+	w.checkState()
+}

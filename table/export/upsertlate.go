@@ -77,11 +77,15 @@ func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) erro
 	return nil
 }
 
-// checkKeptRows reports rows that a late run has kept although their keys may be deleted. It returns further gaps.
+// checkKeptRows reports rows that a run has kept although their keys may be deleted. It returns further gaps.
 func (u *upsertJob) checkKeptRows(result *upsert.Result) []Range {
 	if u.changes.MayMissVanished(u.repartitioned) {
 		u.warn("the table may keep rows of deleted keys, because an expired tombstone may have had another partition or " +
 			"key schema than its record: repeat recent deletions, and export more often than delete.retention.ms")
+	}
+	if result.Unchecked > 0 {
+		u.warn("deleted keys may have returned: the run adds %s from before the oldest deletion that the table "+
+			"remembers. If a key can have records in several partitions, repeat its deletion", counted(result.Unchecked, "row"))
 	}
 	if result.Undecided == 0 {
 		return nil

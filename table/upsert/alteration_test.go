@@ -91,3 +91,16 @@ func TestARowThatAForgottenRemovalMayFollowIsMarked(t *testing.T) {
 		l.expectCounts(want)
 	}
 }
+
+func TestTheRemovalsOfARunDoNotDisplaceOneThatItNeeds(t *testing.T) {
+	l := newLake(t)
+	l.send(0, 100, "z", "")
+	l.run()
+	for n := range 2 * maxRemovals {
+		l.send(0, 200, fmt.Sprint("k", n), "")
+	}
+	l.send(1, 50, "z", set("1"))
+	if rows := l.run().Rows; rows != 0 {
+		t.Errorf("%d deleted keys have returned", rows)
+	}
+}

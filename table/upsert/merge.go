@@ -27,16 +27,19 @@ func (a *attempt) merge(ctx context.Context) error {
 		return err
 	}
 	m, removed := merger{attempt: a, cursor: cursor, more: cursor.Next()}, parseRemovals(a.history.Removals)
+	earlier := parseRemovals(a.history.Removals) // the removals of this run must not displace these before it ends
 	for k.next() {
 		wins, hadRow, err := m.replace(k)
 		a.history.Scattered = a.history.Scattered || len(k.last) > 1 || len(k.witnesses) > 1
 		switch {
 		case err != nil || !wins:
-		case !hadRow && removed.overrule(k):
+		case !hadRow && earlier.overrule(k):
 			a.history.Scattered = true
 		case len(k.last[0].row) > 0:
-			if !hadRow && a.history.Scattered && removed.mayLack(k.last[0].place) {
+			if doubtful := !hadRow && earlier.mayLack(k.last[0].place); doubtful && a.history.Scattered {
 				k.last[0].doubt(wholeRow)
+			} else if doubtful {
+				a.Unchecked++
 			}
 			err = a.write(ctx, k.last[0].row, k.last[0].absent)
 		case a.RememberRemovals:

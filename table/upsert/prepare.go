@@ -18,6 +18,8 @@ type Result struct {
 	Removed     int64 // old rows that were replaced or deleted
 	// Undecided counts the rows that stay although the log lacks their keys, because it may have lost their records.
 	Undecided int64
+	// Unchecked counts the new, unmarked rows that a forgotten removal in another partition may follow.
+	Unchecked int64
 	// Marked counts the values that new rows lack. Cleared has negative counts for those that removed rows lacked.
 	Marked, Cleared []columns.Misfit
 	// Learnt must be stored before the commit.
