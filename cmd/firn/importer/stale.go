@@ -43,7 +43,7 @@ func (j *job) staleWarning(in *input, p *producer) (string, error) {
 			modified = info.ModTime()
 		}
 	}
-	var suspected bool
+	var suspected, ifCopied bool
 	err := p.ask("look for records from before a restore", func() (err error) {
 		if j.restores == nil {
 			if j.restores, err = p.lastRestores(j.topic.restoredEpochs); err != nil {
@@ -51,8 +51,15 @@ func (j *job) staleWarning(in *input, p *producer) (string, error) {
 			}
 		}
 		suspected, err = p.hasUncounted(j.restores, modified.Add(-clockSkew))
+		if err == nil && !suspected && len(p.marks) == 0 { // a copy or a download has a new modification time
+			ifCopied, err = p.hasUncounted(j.restores, time.Time{})
+		}
 		return err
 	})
+	if ifCopied {
+		j.noteOnce(fmt.Sprintf("topic %s has records from before a restore: if a file is a new copy of one that was "+
+			"imported after the checkpoint time in the restore's report, its rows are repeated", j.topic.name))
+	}
 	if err != nil || !suspected {
 		return "", err
 	}

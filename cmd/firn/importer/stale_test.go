@@ -22,6 +22,8 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	save(t, "a", `{"n":1}`+"\n")
 	s.firn("topic create t -c remote.storage.enable=true -c segment.ms=60000", 0)
 	s.imports("t a")
+	save(t, "copied", `{"n":3}`+"\n")
+	s.imports("t copied")
 	s.upload("t", 1)
 	save(t, "dated", `{"at":"2013-01-01T00:00:00Z"}`+"\n")
 	s.firn("topic create dated -c remote.storage.enable=true -c segment.ms=60000 -c retention.ms=-1", 0)
@@ -50,6 +52,8 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	if said := s.firn("import t a new -f json", 0); strings.Contains(said, warning) {
 		t.Errorf("a warning for a finished or a new file: %s", said)
 	}
+	s.must(os.Chtimes("copied", time.Time{}, time.Now().Add(2*clockSkew)))
+	s.firn("import t copied", 0, "if a file is a new copy", "imported 1 record")
 
 	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t"}
 	copied := time.Now().Add(24 * time.Hour) // a mark shows that the file is older
