@@ -168,6 +168,8 @@ func (p *promotion) warnOfSkippedInput() {
 	if img.FeatureLevel(command.Feature) < command.Level9 {
 		p.warn("%s if a broker still runs release 0.4, which stores offsets before their output", risk)
 	}
+	p.warn("not checked: groups cannot repeat input that the source has already deleted, and their offsets can be ahead " +
+		"of a copy that this cluster has lost or replaced. In these cases, compare their offsets with their output")
 }
 
 // decisions returns what the source has decided about each open transaction.

@@ -41,6 +41,7 @@ func TestPromoteNowSaysWhenGroupsMaySkipInput(t *testing.T) {
 				warnings := strings.Join(result.Warnings, "\n")
 				w.Equal(warnings, strings.Contains(warnings, "may skip input"), c.want != "")
 				w.Equal(warnings, strings.Contains(warnings, c.want), true)
+				w.Equal(warnings, strings.Contains(warnings, "not checked: groups cannot repeat input"), true)
 			})
 		})
 	}
