@@ -224,3 +224,26 @@ func TestAnUncleanElectionAfterAPowerLossAvoidsACorruptReplica(t *testing.T) {
 		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 	})
 }
+
+// Only broker 2 has every record on disk, and its saved high watermark is older than the last one.
+func TestACorruptLeaderInOneRackDoesNotSilentlyTruncateItsFollowers(t *testing.T) {
+	t.Skip("open defect: the follower that returns first leaves the ISR, and is not compared with the leader (decision 56)")
+	testbed.BesideController(t, []string{"broker.rack=one"}, func(c *testbed.Cluster) {
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
+		sent := c.ProduceBatches("t", 0, 0, 20)
+		c.Sleep(time.Minute)
+		sent = append(sent, c.ProduceBatches("t", 0, 20, 20)...)
+		all := c.LogOf(1, "t", 0)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Must(vfs.WriteFileAtomic(c.Members[2].Disks.Files, c.FolderOf(2, "t", 0)+"/00000000000000000000.log", all))
+		c.FlipByteOfT(1, len(all)-1)
+		c.Begin(2)
+		c.Begin(3)
+		c.Begin(1)
+		c.AwaitISR("t", 1, 2, 3)
+		c.Sleep(time.Minute)
+		if end := c.EndOf("t", 0); end != int64(len(sent)) && !strings.Contains(c.Findings(4), "records_lost") {
+			c.Errorf("%d records were acknowledged, the log ends at %d, and health reports no loss", len(sent), end)
+		}
+	})
+}

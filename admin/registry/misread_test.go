@@ -125,3 +125,23 @@ func TestALookupWithNormalizeNeverSwapsMessages(t *testing.T) {
 		{"POST /subjects/file", compiled, 200, `"version":2`},
 	})
 }
+
+func TestADeletedSchemaIsNeverReplacedByThatOfAnotherContext(t *testing.T) {
+	t.Skip("open defect: after compaction, nothing in _schemas shows which id a permanently deleted version had")
+	for name, remaining := range map[string]map[string]int{
+		"its context has no higher id":         {":.eu:other-value": 4},
+		"its topic has a subject in the other": {":.eu:other-value": 6, "refunds-key": 7},
+	} {
+		state := registry.NewState()
+		storeVersion(state, "orders-value", 1, body(`"int"`, `"id":5`))
+		for subject, id := range remaining {
+			storeVersion(state, subject, 1, body(`"string"`, fmt.Sprint(`"id":`, id)))
+		}
+		// This version had the id 5.
+		state.Apply(registry.Record{Key: []byte(`{"keytype":"SCHEMA","subject":":.eu:refunds-value","version":1}`)})
+		schemas := source{&Reader{store: memoryStore{state}, topic: "refunds"}}
+		if got, err := schemas.Schema(t.Context(), schema.ID{Number: 5}); err == nil {
+			t.Errorf("%s: got the schema of %s", name, got.Subject)
+		}
+	}
+}
