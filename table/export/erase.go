@@ -91,10 +91,9 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 			return 0, err
 		}
 	}
-	for _, prefix := range []string{"data/", "metadata/", LedgerFolder + "/"} {
-		if _, err := objectstore.Purge(ctx, e.Work().Bucket, prefix, nil); err != nil {
-			return 0, err
-		}
+	// Other engines can write anywhere in the table's location.
+	if _, err := objectstore.Purge(ctx, e.Work().Bucket, "", nil); err != nil {
+		return 0, err
 	}
 	return rows, nil
 }

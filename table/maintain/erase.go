@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 const (
@@ -71,6 +72,9 @@ func Erase(ctx context.Context, catalog iceberg.Catalog, erasure Erasure) (rows 
 	if err := checkErasable(e.table); err != nil {
 		return 0, err
 	}
+	if err := checkDeletable(ctx, e.table); err != nil {
+		return 0, err
+	}
 	orphans, err := e.Abandon(ctx)
 	if err != nil {
 		return 0, err
@@ -115,6 +119,24 @@ func checkErasable(t *iceberg.Table) error {
 	for _, name := range slices.Sorted(maps.Keys(t.Refs)) {
 		if name != iceberg.Main {
 			return fmt.Errorf("the table's %s %.100q keeps old rows: drop it", t.Refs[name].Type, name)
+		}
+	}
+	return nil
+}
+
+// checkDeletable fails if a snapshot has a file that its expiry would leave behind.
+func checkDeletable(ctx context.Context, t *iceberg.Table) error {
+	all, err := reachOf(ctx, t, t.Snapshots, &reach{})
+	if err != nil {
+		return err
+	}
+	paths := slices.Concat(slices.Sorted(maps.Keys(all.files)), slices.Sorted(maps.Keys(all.manifests)),
+		slices.Sorted(maps.Keys(all.lists)))
+	for _, path := range paths {
+		key, err := t.Storage.Key(path)
+		if err = cmp.Or(err, objectstore.CheckKey(key)); err != nil {
+			return fmt.Errorf("firn cannot delete a file of the table: %w. With another engine, rewrite such files into "+
+				"the table's location and expire their snapshots. Then delete their object versions", err)
 		}
 	}
 	return nil
