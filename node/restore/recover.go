@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -323,6 +324,7 @@ func (c *recovery) take(known int16) error {
 			"with a newer release", c.level, buildinfo.Release, known)
 	}
 	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
+	c.warnOfForgottenProducers()
 	if c.found.Newer {
 		c.report.CheckpointAt = timeText(c.found.Checkpoint.WrittenAt)
 	}
@@ -340,6 +342,19 @@ func (c *recovery) take(known int16) error {
 		}
 	}
 	return c.skipUnknownSchemaIDs()
+}
+
+func (c *recovery) warnOfForgottenProducers() {
+	var names []string
+	for i := range c.found.Topics {
+		if topic := &c.found.Topics[i]; topic.MayForgetProducers() {
+			names = append(names, topic.Name)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		c.report.warn("Producers with ids from Kafka or from a cluster that 0.1 created may be forgotten, and their retries "+
+			"stored twice. Before the node starts, stop the old producers of: %s.", strings.Join(names, ", "))
+	}
 }
 
 // propose applies a command. Unlike StartErasure, it replaces an erasure that exists.
