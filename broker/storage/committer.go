@@ -17,6 +17,9 @@ import (
 // disk. A worker that waits for the disk holds a thread.
 const flushWorkers = 16
 
+// maxIdleWorkers stay when there is nothing to flush. With two, a single busy log starts no goroutines.
+const maxIdleWorkers = 2
+
 // committer flushes the logs of one directory: those that were asked for at once, the others when their time has
 // come. Whatever is appended to a log while it is being flushed shares the log's next flush: that is group commit.
 type committer struct {
@@ -132,8 +135,7 @@ func (c *committer) expireDeadlines(now time.Time) (next time.Time, found bool) 
 // flushReady is one worker. A failed flush has taken its directory offline and told everybody, so the worker goes on:
 // what follows is refused at once.
 func (c *committer) flushReady(ctx context.Context, group *errgroup.Group) error {
-	for {
-		c.idle.Add(1)
+	for c.becomeIdle() {
 		select {
 		case <-ctx.Done():
 			c.idle.Add(-1)
@@ -148,6 +150,17 @@ func (c *committer) flushReady(ctx context.Context, group *errgroup.Group) error
 			c.done(r)
 		}
 	}
+	return nil
+}
+
+// becomeIdle counts a worker as idle. It reports false if enough others are, and the worker must end.
+func (c *committer) becomeIdle() bool {
+	for idle := c.idle.Load(); idle < maxIdleWorkers; idle = c.idle.Load() {
+		if c.idle.CompareAndSwap(idle, idle+1) {
+			return true
+		}
+	}
+	return false
 }
 
 // take removes the first ready log and lets another worker look for the next one.
