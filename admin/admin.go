@@ -85,16 +85,24 @@ func New(options Options) *Server {
 	return s
 }
 
-// Run serves the listener until ctx ends, and returns when no request is left.
+// Run serves the listener until ctx ends. Requests in progress then get a grace period, after which they are cancelled.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
+	requests, cancelRequests := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelRequests()
 	if s.options.Service != nil { // its requests may wait for longer than a shutdown does
-		s.server.BaseContext = func(net.Listener) context.Context { return ctx }
+		requests = ctx
 	}
+	s.server.BaseContext = func(net.Listener) context.Context { return requests }
 	stopped := make(chan error, 1)
 	stop := context.AfterFunc(ctx, func() {
 		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), headerTimeout)
 		defer cancel()
-		stopped <- s.server.Shutdown(grace)
+		err := s.server.Shutdown(grace)
+		if errors.Is(err, context.DeadlineExceeded) {
+			s.options.Logger.Warn("cancelling HTTP requests that have not finished during the shutdown")
+			err = s.server.Close()
+		}
+		stopped <- err
 	})
 	err := s.server.Serve(s.secured(newLimitedListener(listener, s.options.Logger)))
 	if !errors.Is(err, http.ErrServerClosed) {
