@@ -59,7 +59,7 @@ func TestLongSoak(t *testing.T) {
 	if t.Failed() {
 		t.FailNow()
 	}
-	s.expectSteady(samples)
+	defer s.expectSteady(samples) // last, because a failure would skip the checks of the records
 	s.finishOperations()
 	s.finishLoad()
 	s.checkCluster()
