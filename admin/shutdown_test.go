@@ -3,27 +3,14 @@ package admin
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/internal/network"
 )
-
-// pipeListener accepts the connections that are sent to it.
-type pipeListener chan net.Conn
-
-func (l pipeListener) Accept() (net.Conn, error) {
-	if conn, open := <-l; open {
-		return conn, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (l pipeListener) Close() error { close(l); return nil }
-func (pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 func TestASlowRequestIsCancelledAndDoesNotFailTheShutdown(t *testing.T) {
 	for name, rest := range map[string]string{"no body": "\r\n", "an unread body": "Content-Length: 2\r\n\r\n{}"} {
@@ -37,11 +24,17 @@ func TestASlowRequestIsCancelledAndDoesNotFailTheShutdown(t *testing.T) {
 				}}}
 				ctx, stop := context.WithCancel(t.Context())
 				defer stop()
-				listener, done := make(pipeListener), make(chan error)
+				host, done := network.NewMemory().Host("localhost"), make(chan error)
+				listener, err := host.Listen(t.Context(), "localhost:9644")
+				if err != nil {
+					t.Fatal(err)
+				}
 				go func() { done <- New(options).Run(ctx, listener) }()
-				client, server := net.Pipe()
+				client, err := host.Dial(t.Context(), "localhost:9644")
+				if err != nil {
+					t.Fatal(err)
+				}
 				defer client.Close()
-				listener <- server
 				if _, err := io.WriteString(client, "GET /slow HTTP/1.1\r\nHost: localhost\r\n"+rest); err != nil {
 					t.Fatal(err)
 				}
