@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn/table/maintain"
 	"github.com/firnlog/firn/table/rewrite"
 	"github.com/firnlog/firn/table/upsert"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // keyLostEnd is the property with the highest offset of each partition at which a diverged range has ended.
@@ -91,8 +90,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 			return 0, err
 		}
 	}
-	// Other engines can write anywhere in the table's location.
-	if _, err := objectstore.Purge(ctx, e.Work().Bucket, "", nil); err != nil {
+	if err := e.Table.purgeVersions(ctx); err != nil {
 		return 0, err
 	}
 	return rows, nil

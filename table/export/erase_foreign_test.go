@@ -2,6 +2,8 @@ package export
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/firnlog/firn/table/iceberg"
@@ -51,5 +53,31 @@ func TestErasureWaitsForSnapshotsWithFilesThatItCannotDelete(t *testing.T) {
 	w.alter(iceberg.TableUpdate{Action: iceberg.RemoveSnapshots, SnapshotIDs: []int64{outside}})
 	_, err = w.erase(w.bucket, erasure)
 	must(t, err)
+	w.checkErased()
+}
+
+// The table a.b.c is inside the location of a.b, and a catalog may put a table above the cluster's prefix.
+func TestErasureKeepsTheVersionsOfTablesAndClustersInsideItsLocation(t *testing.T) {
+	const id = "0123456789abcdef0123456789abcdef"
+	w := newSecretWorld(t, ModeAppend)
+	w.moveFiles("s3://lake/t/"+id+"/data", map[string][]byte{})
+	current := []string{"c/metadata/firn-0123456789ab-1-m0", "logs/" + id + "/meta/ckpt/1.ckpt"}
+	deleted := []string{
+		"c/data/0.parquet", "c/_firn/dead/0.json", "logs/" + id + "/" + id + "/0/seg/0.seg",
+		"dropped/metadata/firn-ba9876543210-1-m0", "dropped/data/0.parquet",
+	}
+	storage := w.table().Storage
+	for _, key := range slices.Concat(current, deleted) {
+		must(t, storage.Write(t.Context(), key, []byte("other")))
+	}
+	must(t, storage.Bucket.Delete(t.Context(), deleted...))
+	_, err := w.erase(w.bucket, w.order())
+	must(t, err)
+	kept := maps.Collect(w.bucket.AllVersions())
+	for _, key := range deleted {
+		if _, found := kept[key]; !found {
+			t.Errorf("%s can no longer be recovered", key)
+		}
+	}
 	w.checkErased()
 }
