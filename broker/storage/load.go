@@ -157,7 +157,9 @@ func (m *loader) loadLog(dir *directory, folder string, tp kafka.TopicPartition)
 		}
 		if hasRecords(m.env.fs, folder) {
 			// Whose records they are cannot be told, and that must not look like an unknown topic.
-			m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", folder), err))
+			err = storageError("a log without a topic id is not re-replicated; restore "+metadataFileName+" in "+folder+
+				" and restart", err)
+			m.putOffline(dir, tp, id, err)
 			return "", nil
 		}
 		return m.putAside(dir, folder, tp, id, "the log of an unknown topic") // a crash has interrupted Create
