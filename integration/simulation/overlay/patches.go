@@ -1,6 +1,9 @@
 package overlay
 
-import _ "embed" // for the file that is added to the runtime
+import (
+	_ "embed" // for the file that is added to the runtime
+	"slices"
+)
 
 //go:embed runtime.go.txt
 var runtimeAddition string
@@ -62,8 +65,16 @@ func before(file, text, code string) edit         { return replace(file, text, c
 func after(file, text, code string) edit          { return replace(file, text, text+"\n"+code) }
 
 func edits() []edit {
-	all := append(schedulerEdits(), randomEdits()...)
-	return append(append(all, memoryEdits()...), dialEdit())
+	return slices.Concat(schedulerEdits(), randomEdits(), memoryEdits(), machineEdits(), []edit{dialEdit()})
+}
+
+// machineEdits hide where the program runs. Nodes send their host name and the absolute paths of their log directories.
+func machineEdits() []edit {
+	const simulated = `if Getenv("FIRN_SCHEDULE") != "" `
+	return []edit{
+		after("os/sys.go", "func Hostname() (name string, err error) {", simulated+`{ return "simulation", nil }`),
+		after("os/getwd.go", "func Getwd() (dir string, err error) {", simulated+`{ return "/simulation", nil }`),
+	}
 }
 
 // dialEdit lets a program replace all connections of net.Dialer by setting net.DefaultResolver.Dial. The commands of

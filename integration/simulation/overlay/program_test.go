@@ -58,6 +58,11 @@ func TestAProgramWithTheOverlay(t *testing.T) {
 			}
 		}
 	})
+	t.Run("does not see the machine or the working directory", func(t *testing.T) {
+		if output := run("TestMachine", Schedule{}); output != "simulation <nil>\n/simulation/data <nil>\nPASS\n" {
+			t.Error(output)
+		}
+	})
 	t.Run("lets time pass while the holder of a mutex sleeps", func(t *testing.T) {
 		if output := run("TestHolderSleeps", Schedule{}); output != "PASS\n" {
 			t.Error(output)

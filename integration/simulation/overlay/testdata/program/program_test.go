@@ -10,6 +10,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"testing"
@@ -158,4 +159,9 @@ func TestDeadlock(t *testing.T) {
 		lock.Lock()
 		lock.Lock()
 	})
+}
+
+func TestMachine(*testing.T) {
+	fmt.Println(os.Hostname())
+	fmt.Println(filepath.Abs("data"))
 }
