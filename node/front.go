@@ -81,8 +81,8 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	f.linkCheck = newLinkChecker(b, p, f.links, deps)
 	f.tables = newTables(b, h, p, handlers, deps)
 	b.Meta.Serve(rpc.Forward, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
-		if err := b.Meta.AwaitWatchers(ctx); err != nil { // the handlers must see all that is acknowledged
-			return nil, fmt.Errorf("%w: its broker has not caught up with the metadata: %w", metastore.ErrNotLeader, err)
+		if err := (forwarder{b.Meta}).ConfirmController(ctx); err != nil {
+			return nil, err
 		}
 		return handlers.Carry(ctx, request)
 	})
@@ -192,6 +192,17 @@ type forwarder struct{ meta *metastore.Store }
 // Forward implements api.Forwarder.
 func (f forwarder) Forward(ctx context.Context, request []byte) ([]byte, error) {
 	return f.meta.Ask(ctx, rpc.Forward, request)
+}
+
+// ConfirmController implements api.Forwarder.
+func (f forwarder) ConfirmController(ctx context.Context) error {
+	if err := f.meta.ConfirmLeader(); err != nil {
+		return err
+	}
+	if err := f.meta.AwaitWatchers(ctx); err != nil {
+		return fmt.Errorf("%w: its broker has not caught up with the metadata: %w", metastore.ErrNotLeader, err)
+	}
+	return nil
 }
 
 func apiOptions(b *base.Base, p *partitions) api.Options {

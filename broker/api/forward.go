@@ -23,6 +23,8 @@ import (
 type Forwarder interface {
 	// Forward gives the controller's answer, once this broker's image has what the request has changed.
 	Forward(ctx context.Context, request []byte) (frame []byte, err error)
+	// ConfirmController returns nil if this node is the active controller, and its image has every acknowledged change.
+	ConfirmController(ctx context.Context) error
 }
 
 // atController has the controller carry out a request that changes the cluster: one node decides about all of them on
@@ -31,7 +33,7 @@ type Forwarder interface {
 // responded, the client gets REQUEST_TIMED_OUT, as in Kafka.
 func (h *Handlers) atController(handle route) route {
 	return func(ctx context.Context, req *wire.Request) wire.Reply {
-		if h.options.Forwarder == nil || h.options.Metadata.Image().Controller == h.options.BrokerID || h.staysHere(req) {
+		if h.options.Forwarder == nil || h.staysHere(req) || h.isController(req.Conn.Context) {
 			return handle(ctx, req)
 		}
 		request, conn := encodeForwarded(req, h.options.Authorizer.Policy()), req.Conn
@@ -57,6 +59,21 @@ func (h *Handlers) atController(handle route) route {
 			return response
 		}}
 	}
+}
+
+// confirmTimeout is how long a request waits for the controller's own image before it is forwarded like any other.
+const confirmTimeout = 2 * time.Second
+
+// isController reports whether this node may decide from its image. The image cannot tell: that of a former controller
+// which is cut off, or whose disk hangs, still names it. A request that proposes nothing would never find out.
+func (h *Handlers) isController(ctx context.Context) bool {
+	img := h.options.Metadata.Image()
+	if named := img.Controller == h.options.BrokerID; !named || img.Alone() {
+		return named
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	return h.options.Forwarder.ConfirmController(ctx) == nil
 }
 
 // staysHere reports whether this broker answers a request that is of an API for the controller.

@@ -38,6 +38,8 @@ func (c *toController) Forward(ctx context.Context, request []byte) ([]byte, err
 	return frame, err
 }
 
+func (*toController) ConfirmController(context.Context) error { return kafka.NotController }
+
 // otherBroker has the handlers of a broker that does not lead the quorum, beside those of one that does.
 func otherBroker(controller *testNode) (*testNode, *toController) {
 	forwarder := &toController{handlers: controller.handlers}
@@ -119,6 +121,20 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 	broker.createTopic("flights", 1)
 	forwarder.away = true
 	expectErrorForEachControllerAPI(t, broker, kafka.NotController)
+}
+
+func TestAFormerControllerDoesNotSayThatATopicIsUnknown(t *testing.T) {
+	former := newTestNode(t, nil)
+	former.raiseLevel(command.Level1)
+	former.handlers.options.Forwarder = &toController{away: true}
+	if img := former.meta.Image(); img.Controller != testBroker || img.Alone() {
+		t.Fatalf("the image names controller %d; it is alone: %t", img.Controller, img.Alone())
+	}
+	request := kmsg.NewPtrDeleteTopicsRequest()
+	request.TopicNames = []string{"created-since"}
+	if got := ask[*kmsg.DeleteTopicsResponse](former, request, 5).Topics[0]; got.ErrorCode != int16(kafka.NotController) {
+		t.Errorf("the response is %+v", got)
+	}
 }
 
 func TestAForwardedRequestWithoutAResponseTimesOut(t *testing.T) {

@@ -19,6 +19,8 @@ func (f *delayingForwarder) Forward(_ context.Context, request []byte) ([]byte, 
 	return nil, fmt.Errorf("no response: %w", kafka.RequestTimedOut)
 }
 
+func (*delayingForwarder) ConfirmController(context.Context) error { return kafka.NotController }
+
 func TestADelayedDeletionDoesNotDeleteATopicThatWasBroughtBack(t *testing.T) {
 	controller := newTestNode(t, nil)
 	controller.raiseLevel(command.Level9)
