@@ -22,9 +22,14 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 		return malformed(err)
 	}
 	c, who := h.caller(req), whoOf(req.Conn)
+	local := aboutBroker(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
+		var stale error
+		if local { // the image decides which settings are reset
+			stale = h.refreshSettings(ctx)
+		}
 		incremental := h.incremental(request)
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for i := range request.Resources {
@@ -34,7 +39,7 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 				err = missingValue(asked)
 			}
 			if err == nil {
-				err = h.alter(ctx, c, who, incremental, i)
+				err = h.alter(ctx, c, who, incremental, i, stale)
 			}
 			answer := kmsg.NewAlterConfigsResponseResource()
 			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName

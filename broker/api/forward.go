@@ -33,7 +33,7 @@ type Forwarder interface {
 // responded, the client gets REQUEST_TIMED_OUT, as in Kafka.
 func (h *Handlers) atController(handle route) route {
 	return func(ctx context.Context, req *wire.Request) wire.Reply {
-		if h.options.Forwarder == nil || h.staysHere(req) || h.isController(req.Conn.Context) {
+		if h.options.Forwarder == nil || h.staysHere(req) || h.isController(req.Conn) {
 			return handle(ctx, req)
 		}
 		request, conn := encodeForwarded(req, h.options.Authorizer.Policy()), req.Conn
@@ -66,12 +66,13 @@ const confirmTimeout = 2 * time.Second
 
 // isController reports whether this node may decide from its image. The image cannot tell: that of a former controller
 // which is cut off, or whose disk hangs, still names it. A request that proposes nothing would never find out.
-func (h *Handlers) isController(ctx context.Context) bool {
+func (h *Handlers) isController(conn *wire.Conn) bool {
 	img := h.options.Metadata.Image()
 	if named := img.Controller == h.options.BrokerID; !named || img.Alone() {
 		return named
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	conn.BeforeWait()
+	ctx, cancel := context.WithTimeout(conn.Context, confirmTimeout)
 	defer cancel()
 	return h.options.Forwarder.ConfirmController(ctx) == nil
 }

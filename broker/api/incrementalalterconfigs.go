@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,15 +27,20 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 		return malformed(err)
 	}
 	c, who := h.caller(req), whoOf(req.Conn)
+	local := aboutBroker(req)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
+		var stale error
+		if local && slices.ContainsFunc(request.Resources, dependsOnImage) {
+			stale = h.refreshSettings(ctx)
+		}
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for i := range request.Resources {
 			asked := &request.Resources[i]
 			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
 			if err == nil {
-				err = h.alter(ctx, c, who, request, i)
+				err = h.alter(ctx, c, who, request, i, stale)
 			}
 			answer := kmsg.NewIncrementalAlterConfigsResponseResource()
 			answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
@@ -45,8 +51,27 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
+// dependsOnImage reports whether the outcome of a change depends on the current settings. Other changes must work on a
+// broker that is behind: they may be the repair.
+func dependsOnImage(asked kmsg.IncrementalAlterConfigsRequestResource) bool {
+	return asked.ResourceType == kmsg.ConfigResourceTypeTopic ||
+		slices.ContainsFunc(asked.Configs, func(one kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+			return one.Op == kmsg.IncrementalAlterConfigOpAppend || one.Op == kmsg.IncrementalAlterConfigOpSubtract
+		})
+}
+
+// refreshSettings brings the image up to date for a request that the controller does not decide.
+func (h *Handlers) refreshSettings(ctx context.Context) error {
+	if err := h.options.Metadata.CatchUp(ctx); err != nil {
+		return fmt.Errorf("no setting was changed, because this broker's metadata may be stale (%s); retry: %w",
+			err.Error(), kafka.RequestTimedOut)
+	}
+	return nil
+}
+
+// alter changes one resource. If stale is not nil, it only changes log levels and reloads key stores.
 func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest,
-	i int,
+	i int, stale error,
 ) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
@@ -76,7 +101,7 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	if err == nil && change.Resource == command.ResourceBroker && !request.ValidateOnly {
 		err = h.reloadStores(asked)
 	}
-	if err != nil || request.ValidateOnly || len(change.Ops) == 0 {
+	if err = cmp.Or(err, stale); err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err
 	}
 	_, err = h.options.Metadata.Propose(ctx, change)
