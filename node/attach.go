@@ -39,7 +39,7 @@ func newAttachments(parts *lifecycle.Parts, b *base.Base, own objectstore.Bucket
 	service := attach.New(attach.Options{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: view, AwaitItems: b.Meta.AwaitWatchers, Stores: stores,
 		Interval: b.Config.Tier.AttachPoll, Now: b.Now,
-	}, b.Meta)
+	}, confirmedServer{b.Meta})
 	view.Watch(service.Apply)
 	return stores, service
 }

@@ -65,7 +65,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		(&groups.API{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
-			Tier: p.reports.tier, Pins: pins,
+			Tier: p.reports.tier, Pins: pins, CatchUp: b.Meta.CatchUp,
 		}).Routes(),
 		p.reports.pack.Routes(), p.reports.drop.Routes(), warehouseRoutes(b, h, deps),
 		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),

@@ -44,7 +44,7 @@ func newLinks(b *base.Base, p *partitions, handlers *api.Handlers, deps Dependen
 
 		SyncGroups: p.linkGroups.Sync, Groups: p.linkGroups.Status, CopyAccess: newLinkSecurity(b, p).Copy,
 		UsedTopics: p.linkGroups.Used, ReserveSchemaIDs: p.schemas.ReserveLostIDs, SyncPassed: p.linkGroups.SyncPassed,
-	}, b.Meta)
+	}, confirmedServer{b.Meta})
 	view.Watch(service.Apply)
 	return service
 }

@@ -24,6 +24,7 @@ import (
 // API serves view.PathHistory.
 type API struct {
 	Cluster   survey.Cluster
+	CatchUp   func(context.Context) error
 	Manifests *manifest.Manifests
 	// Layers are the broker's settings, from which topics inherit.
 	Layers func(*image.Image) settings.BrokerLayers
@@ -205,6 +206,9 @@ func errAttached(topic string) error {
 
 func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
+		return done, err
+	}
+	if err := a.CatchUp(r.Context()); err != nil { // a former leader would report that it has nothing to seal
 		return done, err
 	}
 	look := a.Cluster.Look()
