@@ -15,13 +15,31 @@ import (
 // Delete closes a log and renames its directory, which Run removes after file.delete.delay.ms. The log of a deleted
 // topic is parked instead if Deletion requires it.
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
-	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, delay time.Duration) error {
+	m.mu.Lock()
+	_, wasOffline := m.offline[tp]
+	m.mu.Unlock()
+	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, delay time.Duration) (err error) {
 		m.Repaired(tp, id)
 		if !m.isGone(from.path()) {
-			return m.moveToDeleted(dir, from, tp, delay)
+			err = m.moveToDeleted(dir, from, tp, delay)
 		}
-		return nil
+		if wasOffline && err == nil {
+			m.putAsideCopies(tp, id)
+		}
+		return err
 	})
+}
+
+// putAsideCopies renames the other copies of a deleted partition, which Load found in several log directories. Under
+// the partition's name they would block erasures.
+func (m *Manager) putAsideCopies(tp kafka.TopicPartition, id kafka.TopicID) {
+	for _, dir := range m.dirs {
+		if folder := path.Join(dir.path, tp.String()); dir.err() == nil && m.isFolder(folder) {
+			if _, err := m.putAside(dir, folder, tp, id, "another copy of a deleted log"); err != nil {
+				m.env.logger.Error("failed to rename another copy of a deleted log", "directory", folder, "err", dir.judge(err))
+			}
+		}
+	}
 }
 
 // disposal says what becomes of the folder of a log that is out of service and forgotten. There may be no folder.
