@@ -73,6 +73,7 @@ func TestAReplicaFollowsDeletedRecordsAndTheirUndo(t *testing.T) {
 		settle()
 		w.Equal("records after the undo", r.Read("orders"), "0:a 1:b 2:c")
 		w.Must(w.source.Alter("orders", "retention.ms", "1000"))
+		w.Eventually("the source's log start offset", func() any { return w.source.Fetch("orders", 3, 0).LogStartOffset }, 3)
 		settle()
 		w.Equal("log start offset after retention", r.Fetch("orders", 3, 0).LogStartOffset, 3)
 	})
