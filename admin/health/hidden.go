@@ -57,8 +57,8 @@ func (j *judge) lastUploads() {
 		}
 	}
 	j.find("deleted_topic_on_disk", view.Warning, s,
-		"The last records of "+s.of("deleted partition")+" are not uploaded yet. They stay on disk, and an undo would "+
-			"lack them.",
+		"The last records of "+s.of("deleted partition")+" are not uploaded yet. They stay on the disks that still have "+
+			"them, and an undo would lack them.",
 		"`firn undo list` names the brokers that have them: check that one of those runs and reaches the object store. "+
 			"`firn undo drop "+s.topics.first("TOPIC")+"` gives up a deleted topic and frees the space.")
 }
