@@ -29,8 +29,20 @@ func (h *Host) Client(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// Admin returns a new admin client.
-func (h *Host) Admin() *kadm.Client { return kadm.NewClient(h.Client()) }
+// Admin returns a new admin client. It bootstraps from running nodes, because franz-go can fail a request if a
+// bootstrap server refuses the connection.
+func (h *Host) Admin() *kadm.Client {
+	if len(h.Seeds) == 1 {
+		return kadm.NewClient(h.Client())
+	}
+	running := slices.DeleteFunc(slices.Clone(h.Seeds), func(seed string) bool {
+		return slices.ContainsFunc(h.Hosts, func(o *Host) bool { return o.Name+":9092" == seed && o.Node() == nil })
+	})
+	if len(running) == 0 {
+		running = h.Seeds
+	}
+	return kadm.NewClient(h.Client(kgo.SeedBrokers(running...)))
+}
 
 // HTTP sends a request to the node's HTTP listener.
 func (h *Host) HTTP(method, path, body string) (status int, text string) {
