@@ -38,7 +38,8 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		"RecoverOptions": firn.RecoverOptions{}, "RecoverReport": firn.RecoverReport{}, "VoterState": firn.VoterState{},
 		"MovedPartition": firn.MovedPartition{}, "BehindPartition": firn.BehindPartition{},
 		"FoundHistory": firn.FoundHistory{}, "Quorum": firn.Quorum{}, "Roles": firn.Roles{}, "Voter": firn.Voter{},
-		"MetadataLog": firn.MetadataLog{},
+		"MetadataLog": firn.MetadataLog{}, "RestoreRange": firn.RestoreRange{}, "RestoreLimit": firn.RestoreLimit{},
+		"OffsetGap": firn.OffsetGap{},
 	} {
 		released.GoFields(name, reflect.TypeOf(value), api)
 	}

@@ -38,7 +38,7 @@ func featureDocuments() []any {
 		Undo{}, UndoTopic{}, UndoneTopic{}, UndoRecords{}, UndoneRecords{}, UndoDrop{}, Dropped{}, Packing{},
 		PackEstimate{}, PinStatus{}, Erasures{}, Erasure{}, ErasureEstimate{}, TopicTable{}, Subjects{}, Subject{},
 		NewAttachment{}, Attachments{}, Attachment{}, LinkOptions{}, Links{}, Link{}, LinkChange{}, LinkPromotion{},
-		LinkCheck{}, LinkUsers{}, LinkUserResults{},
+		LinkCheck{}, LinkUsers{}, LinkUserResults{}, TierDrop{},
 	}
 }
 

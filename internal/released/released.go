@@ -29,7 +29,14 @@ type promise struct {
 // does not have is free until the next release.
 func Check(t testing.TB, list string, offered map[string]string) {
 	t.Helper()
+	checkPart(t, list, "", offered)
+}
+
+// checkPart is Check for the entries whose names start with a prefix.
+func checkPart(t testing.TB, list, prefix string, offered map[string]string) {
+	t.Helper()
 	file, text, promises := read(t, list)
+	promises = slices.DeleteFunc(promises, func(p promise) bool { return !strings.HasPrefix(p.name, prefix) })
 	for _, broken := range compare(promises, offered) {
 		t.Errorf("%s: %s", list, broken)
 	}

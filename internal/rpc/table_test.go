@@ -51,6 +51,7 @@ func TestReleasedKindsKeepTheirLetterTransportAndEncoding(t *testing.T) {
 		{"0.3", ToBroker, JSON, "KLB"}, {"0.3", ToBroker, Binary, "k"}, {"0.3", ToBroker, Gob, "ahcdefg"},
 		{"0.4", ToController, Binary, "S"}, {"0.4", ToController, JSON, "AN"},
 		{"0.4", ToBroker, JSON, "UPXr"}, {"0.4", ToBroker, Binary, "x"}, {"0.4", ToBroker, Gob, "noOEqjw"},
+		{"0.5", ToController, Binary, "Z"}, {"0.5", ToBroker, JSON, "Y"},
 	} {
 		var letters []byte
 		for _, spec := range Table() {

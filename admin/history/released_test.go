@@ -1,0 +1,13 @@
+package history
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, dropRPC)
+	released.CheckRPC(t, packRPC)
+	released.CheckRPC(t, verifyRPC)
+}

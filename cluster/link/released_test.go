@@ -1,0 +1,12 @@
+package link
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, method)
+	released.CheckRPC(t, reportsMethod)
+}

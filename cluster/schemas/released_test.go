@@ -1,0 +1,12 @@
+package schemas
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, readRPC)
+	released.CheckRPC(t, changeRPC)
+}
