@@ -3,6 +3,7 @@ package api
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ import (
 // to.
 type coldDisk struct {
 	vfs.FS
+	calls atomic.Int64 // reads and residency probes, each of which is a system call on a real disk
 
 	mu    sync.Mutex // guards the fields below
 	cold  string     // a part of the names of files that are not in memory; empty: all are
@@ -69,6 +71,7 @@ func (f *coldFile) isCold() chan struct{} {
 }
 
 func (f *coldFile) ReadAt(p []byte, off int64) (int, error) {
+	f.disk.calls.Add(1)
 	if spun := f.isCold(); spun != nil {
 		<-spun
 		f.disk.mu.Lock()
@@ -80,13 +83,17 @@ func (f *coldFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *coldFile) ReadResident(p []byte, off int64) (int, error) {
+	f.disk.calls.Add(1)
 	if f.isCold() != nil {
 		return 0, vfs.ErrNotResident
 	}
 	return f.File.ReadAt(p, off)
 }
 
-func (f *coldFile) Resident(int64, int64) bool { return f.isCold() == nil }
+func (f *coldFile) Resident(int64, int64) bool {
+	f.disk.calls.Add(1)
+	return f.isCold() == nil
+}
 
 // newColdNode has a topic with two partitions that have a record each.
 func newColdNode(t *testing.T) (*testNode, *coldDisk) {

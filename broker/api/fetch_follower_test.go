@@ -26,7 +26,7 @@ const (
 	backlog    = 20 // batches of each partition that is behind
 )
 
-func newFollower(t *testing.T, behind int) *follower {
+func newEmptyFollower(t *testing.T, partitions int) *follower {
 	t.Helper()
 	disk := &coldDisk{FS: vfs.NewMem()}
 	n := newTestNodeOn(t, disk, nil, storage.FlushOS)
@@ -34,19 +34,24 @@ func newFollower(t *testing.T, behind int) *follower {
 	create := createRequest("a")
 	topic := &create.Topics[0]
 	topic.NumPartitions, topic.ReplicationFactor = -1, -1
-	for partition := range int32(1 + behind) {
+	for partition := range int32(partitions) {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
 			Partition: partition, Replicas: []int32{int32(testBroker), followerID},
 		})
 	}
 	id := ask[*kmsg.CreateTopicsResponse](n, create, 7).Topics[0].TopicID
-	f := &follower{newSessionClient(n, id, 1+behind), disk}
+	return &follower{newSessionClient(n, id, partitions), disk}
+}
+
+func newFollower(t *testing.T, behind int) *follower {
+	t.Helper()
+	f := newEmptyFollower(t, 1+behind)
 	for i := range behind * backlog {
 		f.append(int32(1 + i%behind))
 	}
 	for len(f.copy()) > 0 { // which commits it
 	}
-	f.sessionClient = newSessionClient(n, id, 1+behind) // and it is lost again
+	f.sessionClient = newSessionClient(f.n, f.id, 1+behind) // and it is lost again
 	f.waits = 500
 	return f
 }
@@ -55,6 +60,18 @@ func newFollower(t *testing.T, behind int) *follower {
 func (f *follower) append(partition int32) {
 	p := must(f.n.replicas.Partition(kafka.TopicPartition{Topic: "a", Partition: partition}))
 	must(p.Append(batch("record"), replica.AppendRequest{Version: 11}))
+}
+
+// acknowledge advances the high watermark with a fetch that reads no records.
+func (f *follower) acknowledge(partition int32, offset int64) {
+	p := must(f.n.replicas.Partition(kafka.TopicPartition{Topic: "a", Partition: partition}))
+	params := replica.FetchParams{Follower: &replica.Follower{ID: followerID, Epoch: -1}, NoRecords: true}
+	result := f.n.replicas.Fetch(f.n.t.Context(), params, []replica.FetchPartition{{
+		Partition: p, Offset: offset, CurrentLeaderEpoch: kafka.NoLeaderEpoch, LastFetchedEpoch: kafka.NoLeaderEpoch,
+	}}, nil).Results()[0]
+	if result.HighWatermark != offset {
+		f.n.t.Fatalf("the high watermark is %d, want %d: %v", result.HighWatermark, offset, result.Err)
+	}
 }
 
 func (f *follower) request() *kmsg.FetchRequest {

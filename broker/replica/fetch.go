@@ -29,6 +29,8 @@ type FetchParams struct {
 	Rack, Listener string
 	// NoRecords completes the fetch immediately, with offsets but no records, because the client has exceeded its quota.
 	NoRecords bool
+
+	tally *storage.Tally // if set, records are counted instead of read
 }
 
 // Follower is the broker that a fetch comes from.
@@ -38,7 +40,7 @@ type Follower struct {
 }
 
 // Fetch is a delayed fetch. It completes when MinBytes are available, when the client must learn of a change, or at its
-// deadline. Results then reads again, to fill the response as far as possible.
+// deadline. While it waits, it only counts bytes. Results then reads, to fill the response as far as possible.
 //
 // Records in memory never wait for cold reads. Once they reach MinBytes, partitions that need the disk or the object
 // store return no records, while their reads continue to fill the cache.
@@ -61,10 +63,19 @@ type Fetch struct {
 	// thousands of partitions only to find that the time is over would be the greater part of what their polling costs.
 	deadline time.Time
 	hurried  atomic.Bool
+	// tallies remember what was counted while the fetch waits for MinBytes. tally is the one in use.
+	tallies map[tallyKey]storage.Tally
+	tally   storage.Tally
 
 	mu        sync.Mutex // guards the fields below, and the values of cold
 	cold      map[*Partition]*pendingRead
 	gathering gathering
+}
+
+// tallyKey has the offset because a request may list a partition twice.
+type tallyKey struct {
+	partition *Partition
+	offset    int64
 }
 
 // pendingRead is one partition's read from the object store, or of the disk.
@@ -93,7 +104,7 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 		params.Session.waiting.Add(1)
 		params.Session.follower.Store(params.Follower != nil)
 	}
-	cold := f.look()
+	cold := f.look(f.read)
 	wait := params.MaxWait
 	f.beganCold = len(cold) > 0
 	if len(cold) > 0 {
@@ -186,7 +197,7 @@ func (f *Fetch) Results() []FetchResult {
 		return f.results
 	}
 	if !f.nothing {
-		f.look()
+		f.look(f.read)
 	}
 	f.addCold(f.results)
 	return f.results
@@ -202,8 +213,8 @@ func (f *Fetch) Cancel() {
 	}
 }
 
-// look reads what is in memory, within the bounds, and lists the partitions whose records lie elsewhere.
-func (f *Fetch) look() (cold []coldRead) {
+// look reads or counts what is in memory, within the bounds, and lists the partitions whose records lie elsewhere.
+func (f *Fetch) look(visit func(*FetchPartition, int, bool) (FetchResult, *coldRead)) (cold []coldRead) {
 	if session := f.params.Session; session != nil {
 		before := f.partitions
 		f.partitions = session.pending(before[:0])
@@ -215,7 +226,7 @@ func (f *Fetch) look() (cold []coldRead) {
 	left := f.params.MaxBytes
 	empty := true
 	for i := range f.partitions {
-		result, read := f.read(&f.partitions[i], max(left, 0), empty)
+		result, read := visit(&f.partitions[i], max(left, 0), empty)
 		if read != nil {
 			cold = append(cold, *read)
 		}
@@ -252,6 +263,33 @@ func (f *Fetch) read(wanted *FetchPartition, maxBytes int, atLeastOne bool) (Fet
 		return f.manager.readByRack(wanted, &f.params, maxBytes, atLeastOne)
 	}
 	return f.manager.read(wanted, &f.params, maxBytes, atLeastOne)
+}
+
+// count is like read, but finds only the size of the records. It runs for every append while the fetch waits.
+func (f *Fetch) count(wanted *FetchPartition, maxBytes int, atLeastOne bool) (FetchResult, *coldRead) {
+	if f.beganCold && f.awaitsDisk(wanted.Partition) {
+		maxBytes, atLeastOne = 0, false // a response could not include these records yet
+	}
+	key := tallyKey{wanted.Partition, wanted.Offset}
+	before := f.tallies[key]
+	f.tally, f.params.tally = before, &f.tally
+	result, cold := f.read(wanted, maxBytes, atLeastOne)
+	f.params.tally = nil
+	if f.tally != before && cold == nil && f.params.MinBytes > 1 {
+		if f.tallies == nil {
+			f.tallies = map[tallyKey]storage.Tally{}
+		}
+		f.tallies[key] = f.tally
+	}
+	return result, cold
+}
+
+// awaitsDisk reports whether a partition's records are being loaded into the page cache for this fetch.
+func (f *Fetch) awaitsDisk(p *Partition) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	read := f.cold[p]
+	return read != nil && !read.remote && !read.done
 }
 
 // complete reports whether the results are worth an answer now.
@@ -301,8 +339,7 @@ func (f *Fetch) satisfied() bool {
 	if f.nothing && !time.Now().Before(f.deadline) {
 		return false
 	}
-	cold := f.look()
-	defer releaseAll(f.results)
+	cold := f.look(f.count)
 	return complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold) || f.sourceAdvanced(cold)
 }
 

@@ -62,6 +62,8 @@ type FetchResult struct {
 	Heavy *heavy.Budget
 	// Aborted are the aborted transactions that a read_committed consumer must skip, ordered by first offset.
 	Aborted []storage.AbortedTransaction
+
+	counted int // the size of records that were counted instead of read
 }
 
 // Hold releases the buffer or file that backs records from the object store. It is nil if there is none.
@@ -75,7 +77,7 @@ func (h Hold) Release() {
 }
 
 // Size is the number of bytes of records.
-func (r *FetchResult) Size() int { return int(r.Region.Size()) + len(r.Data) }
+func (r *FetchResult) Size() int { return int(r.Region.Size()) + len(r.Data) + r.counted }
 
 // Release releases the buffer or file that backs the records. Call it exactly once.
 func (r *FetchResult) Release() {
@@ -146,7 +148,8 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return result, nil
 	}
 	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
-	if params.Follower != nil && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
+	// An idle partition does not take the log's lock.
+	if params.Follower != nil && params.tally == nil && (result.Size() > 0 || cold != nil) {
 		result.Epochs = epochsAhead(log, f)
 	}
 	return result, cold
@@ -182,7 +185,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		upTo = result.LastStableOffset
 	}
 	read, err := f.Partition.readUnlessErased(log, storage.ReadRequest{
-		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo,
+		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo, Tally: params.tally,
 	})
 	local := errors.Is(err, vfs.ErrNotResident)
 	switch {
@@ -200,6 +203,9 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		}
 	case err != nil:
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, err)), nil
+	case params.tally != nil && read.Size > 0:
+		result.counted = read.Size
+		return result, nil
 	}
 	if isolation == ReadCommitted && read.Size > 0 {
 		if result.Aborted, err = log.AbortedTransactions(f.Offset, read.NextOffset); err != nil {

@@ -59,15 +59,22 @@ func (q Queue) ErasureIndex() (index uint64) {
 // Read returns at least one batch from an offset on. A result without records means that there is none below its high
 // watermark or last stable offset, unless cold is set: the records are then only on disk or in the bucket.
 func (q Queue) Read(offset int64, maxBytes int, isolation Isolation) (result FetchResult, cold bool) {
-	result, pending := q.read(offset, maxBytes, isolation)
+	result, pending := q.read(offset, maxBytes, &FetchParams{Isolation: isolation})
 	return q.verified(result), pending != nil
 }
 
-func (q Queue) read(offset int64, maxBytes int, isolation Isolation) (FetchResult, *coldRead) {
+// Count returns the size of the records from an offset on, for a fetch that waits for more. known is false if that
+// cannot be told without the disk or the bucket, or if a read would fail.
+func (q Queue) Count(tally *storage.Tally, offset int64, maxBytes int, isolation Isolation) (size int, known bool) {
+	result, pending := q.read(offset, maxBytes, &FetchParams{Isolation: isolation, tally: tally})
+	return result.Size(), pending == nil && result.Err == nil
+}
+
+func (q Queue) read(offset int64, maxBytes int, params *FetchParams) (FetchResult, *coldRead) {
 	return q.manager.read(&FetchPartition{
 		Partition: q.Partition, Offset: offset, MaxBytes: maxBytes,
 		CurrentLeaderEpoch: q.Epoch, LastFetchedEpoch: kafka.NoLeaderEpoch,
-	}, &FetchParams{Isolation: isolation}, maxBytes, true)
+	}, params, maxBytes, true)
 }
 
 // verified discards a result if the leadership has ended, because the log may have been truncated during the read.
@@ -82,7 +89,7 @@ func (q Queue) verified(result FetchResult) FetchResult {
 // Load is like Read, but waits for the disk or the bucket.
 func (q Queue) Load(ctx context.Context, offset int64, maxBytes int, isolation Isolation) FetchResult {
 	for {
-		result, cold := q.read(offset, maxBytes, isolation)
+		result, cold := q.read(offset, maxBytes, &FetchParams{Isolation: isolation})
 		if cold == nil {
 			return q.verified(result)
 		}

@@ -133,11 +133,11 @@ func (c *Call) hasMinBytes() bool {
 			return true
 		}
 		if wanted.Records > 0 {
-			records, cold := it.queue.Read(wanted.Start, missing+maxReadBytes, c.isolation())
-			missing -= records.Size()
-			if records.Release(); cold || records.Err != nil {
+			size, known := it.queue.Count(&it.tally, wanted.Start, missing, c.isolation())
+			if !known {
 				return true
 			}
+			missing -= size
 		}
 	}
 	return missing <= 0

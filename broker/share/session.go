@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/share/window"
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
 )
@@ -263,6 +264,7 @@ type item struct {
 	queue     replica.Queue
 	partition *partition // nil if the look-up failed
 	acks      []window.Acknowledgement
+	tally     storage.Tally // of the records that count towards MinBytes
 
 	named, added, fetched bool
 	reopened              bool // the member's records belonged to an earlier leader epoch or state epoch

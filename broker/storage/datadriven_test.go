@@ -345,6 +345,9 @@ func (s *scenario) read(d *datadriven.TestData) (string, error) {
 		return "", err
 	}
 	defer result.Region.Release()
+	if err := checkTally(s.log, req, result); err != nil {
+		return "", err
+	}
 	out := fmt.Sprintf("%d bytes, first offset %d, next offset %d:", result.Size, result.FirstOffset, result.NextOffset)
 	for data := regionBytes(s.t, result.Region); len(data) > 0; {
 		batch, rest, err := record.Next(data)

@@ -190,6 +190,9 @@ func (m *modelLog) read(t *rapid.T) {
 		t.Fatal(err)
 	}
 	defer result.Region.Release()
+	if err := checkTally(m.log, ReadRequest{Offset: offset, MaxBytes: maxBytes, AtLeastOne: atLeastOne, UpTo: upTo}, result); err != nil {
+		t.Fatal(err)
+	}
 	want, next := m.expected(offset, upTo, maxBytes, atLeastOne)
 	got := regionBytes(t, result.Region)
 	if result.Size != len(got) || !bytes.HasPrefix(want, got) || len(want) > 0 && len(got) == 0 {

@@ -20,6 +20,8 @@ type ReadRequest struct {
 	AtLeastOne bool
 	// UpTo is exclusive: the high watermark or the last stable offset of the reader, or the log end for a replica.
 	UpTo int64
+	// Tally, if set, makes the read only count the bytes: the result has a Size and nothing else.
+	Tally *Tally
 }
 
 // ReadResult is a run of batches of one segment. An empty one means that nothing is there yet, or that the first
@@ -45,6 +47,9 @@ func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 	if l.hasNothingAt(offset, req.UpTo) {
 		return ReadResult{FirstOffset: offset, NextOffset: offset}, nil
 	}
+	if req.Tally != nil {
+		offset = req.Tally.resume(offset)
+	}
 	var left patience
 	for {
 		view, err := l.viewAt(offset)
@@ -54,7 +59,12 @@ func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 		if offset >= min(req.UpTo, view.logEnd) {
 			return ReadResult{FirstOffset: req.Offset, NextOffset: req.Offset}, nil
 		}
-		result, err := view.read(req, offset, resident)
+		var result ReadResult
+		if req.Tally != nil {
+			result, err = l.count(&view, req, offset, resident)
+		} else {
+			result, err = view.read(req, offset, resident)
+		}
 		switch {
 		case err == nil:
 			return result, nil
@@ -251,6 +261,8 @@ type batchPlace struct {
 
 func (b batchPlace) end() int64 { return b.position + b.size }
 
+func (b batchPlace) holds(offset int64) bool { return b.baseOffset <= offset && offset < b.nextOffset }
+
 // newestBatch is the one that was appended last. Readers that keep up want just that, and need not search the file.
 type newestBatch struct {
 	in *segment
@@ -269,7 +281,7 @@ func placeOf(header record.Batch, position int64) batchPlace {
 
 // seek finds the first batch that ends at or after an offset, and leaves the walk behind it.
 func (v *segmentView) seek(scan *batchScan, offset int64) (batchPlace, error) {
-	if v.newest.baseOffset <= offset && offset < v.newest.nextOffset {
+	if v.newest.holds(offset) {
 		scan.reset(v.file, v.size, v.size)
 		return v.newest, nil
 	}

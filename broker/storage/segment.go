@@ -38,6 +38,7 @@ type segment struct {
 	state    segmentState
 	indexes  *memoryIndexes // nil once a sealed segment's indexes are on disk
 	entrySum int64          // bytes since the last index entry
+	recent   *recentPlaces  // nil until a tally has searched the segment
 	// guessed says that the state has the last offset of a batch for that of the record with the largest timestamp.
 	guessed bool
 }

@@ -1,0 +1,115 @@
+package storage
+
+import "io"
+
+// Tally remembers where the records of a waiting fetch begin and end, so that counting them again after an append
+// needs no read of the file. The zero value is ready for use. It belongs to one log, and is not safe for concurrent use.
+type Tally struct {
+	requested int64 // the offset of the request
+	offset    int64 // where the search begins: beyond requested if compaction left a hole at the end of its segment
+	segment   *segment
+	first     batchPlace // in segment
+	upTo      int64
+	end       int64 // the position of upTo in segment
+}
+
+// resume returns where to search for the records from an offset on.
+func (t *Tally) resume(offset int64) int64 {
+	if t.requested != offset {
+		*t = Tally{requested: offset, offset: offset}
+	}
+	return t.offset
+}
+
+// recentPlaces are the batches that tallies last searched in a segment, the latest first. All waiting fetches ask for
+// the same four: those at the high watermark and at the last stable offset, before and after these advance.
+type recentPlaces [4]batchPlace
+
+// count is segmentView.read for a request with a tally. As in Kafka, records beyond MaxBytes count as MaxBytes, even
+// if no batch ends there.
+func (l *Log) count(v *segmentView, req ReadRequest, offset int64, resident bool) (ReadResult, error) {
+	if req.MaxBytes <= 0 && !req.AtLeastOne {
+		return ReadResult{}, nil
+	}
+	t := req.Tally
+	if t.segment != v.segment {
+		first, err := l.locate(v, offset, resident)
+		if err == io.EOF && v.nextBase >= 0 {
+			t.offset = v.nextBase
+		}
+		if err != nil {
+			return ReadResult{}, err
+		}
+		t.segment, t.first, t.upTo = v.segment, first, -1
+	}
+	if t.first.nextOffset > req.UpTo || t.first.size > int64(req.MaxBytes) && !req.AtLeastOne {
+		return ReadResult{}, nil
+	}
+	if t.upTo != req.UpTo {
+		next, err := l.locate(v, req.UpTo, resident)
+		if err == io.EOF {
+			next.position = v.size
+		} else if err != nil {
+			return ReadResult{}, err
+		}
+		t.upTo, t.end = req.UpTo, next.position
+	}
+	return ReadResult{Size: int(max(t.first.size, min(t.end-t.first.position, int64(req.MaxBytes))))}, nil
+}
+
+// locate returns the first batch that ends after an offset, or io.EOF. It reads only if nobody has asked recently.
+func (l *Log) locate(v *segmentView, offset int64, resident bool) (batchPlace, error) {
+	if offset >= v.endOffset {
+		return batchPlace{}, io.EOF
+	}
+	if v.newest.holds(offset) {
+		return v.newest, nil
+	}
+	if place, found := l.recentPlace(v.segment, offset); found {
+		return place, nil
+	}
+	place, err := v.search(offset, resident)
+	if isBadIndex(err) && v.maps != nil {
+		v.distrustIndexes()
+		place, err = v.search(offset, resident)
+	}
+	if err == nil {
+		l.rememberPlace(v.segment, place)
+	}
+	return place, err
+}
+
+// search is seek for a view that has not been acquired.
+func (v *segmentView) search(offset int64, resident bool) (batchPlace, error) {
+	if err := v.acquire(); err != nil {
+		return batchPlace{}, err
+	}
+	defer v.release()
+	scan := v.segment.env.scan()
+	defer v.segment.env.put(scan)
+	scan.resident = resident
+	return v.seek(scan, offset)
+}
+
+func (l *Log) recentPlace(s *segment, offset int64) (batchPlace, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.recent != nil {
+		for _, place := range s.recent {
+			if place.holds(offset) {
+				return place, true
+			}
+		}
+	}
+	return batchPlace{}, false
+}
+
+func (l *Log) rememberPlace(s *segment, place batchPlace) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.recent == nil {
+		s.recent = new(recentPlaces)
+	}
+	copy(s.recent[1:], s.recent[:])
+	s.recent[0] = place
+}
