@@ -60,6 +60,9 @@ type credentialCache struct {
 	fetch    fetchCredentials
 	observe  func(expires time.Time, err error) // told of each fetch
 	fetching chan struct{}                      // a lock, held across a fetch
+	// lifetime is the context of fetches. All requests share their result, so no request may cancel one.
+	lifetime context.Context
+	stop     context.CancelFunc
 
 	mu      sync.Mutex // guards the fields below
 	current credentials
@@ -68,7 +71,16 @@ type credentialCache struct {
 }
 
 func newCredentialCache(fetch fetchCredentials, observe func(time.Time, error)) *credentialCache {
-	return &credentialCache{fetch: fetch, observe: observe, fetching: make(chan struct{}, 1)}
+	c := &credentialCache{fetch: fetch, observe: observe, fetching: make(chan struct{}, 1)}
+	c.lifetime, c.stop = context.WithCancel(context.Background())
+	return c
+}
+
+// close cancels a fetch that is in progress, and waits for it.
+func (c *credentialCache) close() {
+	c.stop()
+	c.fetching <- struct{}{}
+	<-c.fetching
 }
 
 // look gives what there is, and whether it need not be renewed, or may at least still be used.
@@ -91,27 +103,39 @@ func (c *credentialCache) get(ctx context.Context) (credentials, error) {
 	}
 	select {
 	case c.fetching <- struct{}{}:
-		defer func() { <-c.fetching }()
 	default:
 		if usable { // somebody else is at it
 			return current, nil
 		}
 		select {
 		case c.fetching <- struct{}{}:
-			defer func() { <-c.fetching }()
 		case <-ctx.Done():
 			return credentials{}, &credentialError{context.Cause(ctx)}
 		}
-		if current, fresh, _ = c.look(); fresh {
-			return current, nil
-		}
 	}
-	return c.renew(ctx)
+	if current, fresh, _ = c.look(); fresh {
+		<-c.fetching
+		return current, nil
+	}
+	var renewed credentials
+	done := make(chan error, 1)
+	go func() { // close waits for it
+		var err error
+		renewed, err = c.renew()
+		<-c.fetching
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return renewed, err
+	case <-ctx.Done():
+		return credentials{}, &credentialError{context.Cause(ctx)}
+	}
 }
 
 // renew fetches new credentials. It needs fetching.
-func (c *credentialCache) renew(ctx context.Context) (credentials, error) {
-	fetchCtx, cancel := context.WithTimeout(ctx, credentialsTimeout)
+func (c *credentialCache) renew() (credentials, error) {
+	fetchCtx, cancel := context.WithTimeout(c.lifetime, credentialsTimeout)
 	defer cancel()
 	found, err := c.fetch(fetchCtx)
 	c.observe(found.expires, err)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // TestTI20CredentialsAreRenewedBeforeTheyEnd has credentials of a minute, and a service that gives none for a while.
@@ -173,4 +175,56 @@ func TestMinioCredentialsComeFromWhereItsToolsLook(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowCredentials issues keys for an hour, and takes a second for each.
+func slowCredentials() fetchCredentials {
+	issued := 0
+	return func(ctx context.Context) (credentials, error) {
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return credentials{}, err
+		}
+		issued++
+		return credentials{id: fmt.Sprint("id", issued), secret: "secret", expires: time.Now().Add(time.Hour)}, nil
+	}
+}
+
+// A slow read is repeated, and the faster request cancels the one that is renewing the credentials.
+func TestCredentialRenewalOutlivesTheRequestThatStartedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := newCredentialCache(slowCredentials(), func(_ time.Time, err error) {
+			if err != nil {
+				t.Errorf("a renewal is counted as failed: %v", err)
+			}
+		})
+		const timeout = 100 * time.Millisecond
+		for round, age := range []time.Duration{0, 56 * time.Minute, 2 * time.Hour} { // no keys, due keys, expired keys
+			time.Sleep(age)
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			_, err := cache.get(ctx)
+			cancel()
+			if took := time.Since(began); took != timeout || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("after %v, the cancelled request took %v: %v", age, took, err)
+			}
+			time.Sleep(time.Second)
+			if keys, fresh, _ := cache.look(); !fresh || keys.id != fmt.Sprint("id", round+1) {
+				t.Errorf("after %v, the keys are %q, and fresh is %t", age, keys.id, fresh)
+			}
+		}
+	})
+}
+
+func TestCredentialRenewalEndsWhenTheStoreIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var result error
+		cache := newCredentialCache(slowCredentials(), func(_ time.Time, err error) { result = err })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, _ = cache.get(ctx)
+		store := &Store{s3: &S3{credentials: cache}}
+		if err := store.Close(); err != nil || !errors.Is(result, context.Canceled) {
+			t.Errorf("Close returned %v, and the renewal %v", err, result)
+		}
+	})
 }

@@ -95,6 +95,9 @@ func (s *Store) AbortStaleUploads(ctx context.Context, age time.Duration) (int, 
 
 // Close releases what the store holds open. It must not be used any more.
 func (s *Store) Close() error {
+	if s.s3 != nil {
+		s.s3.credentials.close()
+	}
 	if s.closer == nil {
 		return nil
 	}
