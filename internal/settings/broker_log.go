@@ -17,7 +17,8 @@ func brokerLogRows() []row {
 		{"log.cleaner.backoff.ms", Long, "15000", ClusterWide, atLeast(0), Acts,
 			"Milliseconds that the log cleaner sleeps when there is nothing to clean."},
 		{"log.cleaner.dedupe.buffer.size", Long, "134217728", ClusterWide, atLeast(1 << 20), Acts,
-			"Bytes of memory for the offset maps of all log cleaner threads."},
+			"Bytes of memory for the offset maps of all log cleaner threads. " +
+				"The default is lower on a node with little memory."},
 		{"log.cleaner.delete.retention.ms", Long, "86400000", ClusterWide, atLeast(0), Acts,
 			"Default of delete.retention.ms."},
 		{"log.cleaner.enable", Boolean, "true", ReadOnly, nil, Acts,

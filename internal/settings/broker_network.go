@@ -43,7 +43,8 @@ func brokerNetworkRows() []row {
 		{"producer.purgatory.purge.interval.requests", Int, "1000", ReadOnly, nil, NoEffect, ""},
 		{"queued.max.request.bytes", Long, "-1", ReadOnly, nil, Acts,
 			"Maximum bytes of requests, and of unsent responses, in memory. Reading pauses above it; -1 is no limit. " +
-				"It also sizes the memory for serving requests, and for groups, sessions and transactions."},
+				"It also sizes the memory for serving requests, and for groups, sessions and transactions. " +
+				"The default follows the node's memory, up to 4 GiB."},
 		{"queued.max.requests", Int, "500", ReadOnly, atLeast(1), NoEffect,
 			"Queued requests are limited by size: see queued.max.request.bytes."},
 		{"request.timeout.ms", Int, "30000", ReadOnly, nil, NoEffect, ""},

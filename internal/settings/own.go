@@ -39,7 +39,8 @@ func ownRows() []row {
 		{"firn.socket.max.requests.in.flight", Int, "15", ReadOnly, between(1, 100000), Acts,
 			"Maximum in-flight requests per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.socket.max.answer.bytes", Long, "134217728", ReadOnly, atLeast(1), Acts,
-			"Maximum bytes of unsent responses per connection. At the limit, the broker stops reading from the connection."},
+			"Maximum bytes of unsent responses per connection. At the limit, the broker stops reading from the connection. " +
+				"The default is lower on a node with little memory."},
 	}
 }
 
@@ -82,7 +83,8 @@ func ownTierRows() []row {
 		{"firn.tier.checkpoint.interval.ms", Long, "60000", ReadOnly, atLeast(1000), Acts,
 			"Milliseconds between two cluster checkpoints in the object store. One is written only if something has changed."},
 		{"firn.tier.fetch.memory.bytes", Long, "134217728", ReadOnly, atLeast(8 << 20), Acts,
-			"Bytes of memory for remote reads, both cached and in progress."},
+			"Bytes of memory for remote reads, both cached and in progress. " +
+				"The default follows the node's memory, up to 8 GiB."},
 		{"firn.tier.cache.bytes", Long, "-1", ReadOnly, atLeast(-1), Acts,
 			"Size in bytes of the local disk cache for repeated remote reads; 0 disables it and frees its space. -1 is 10 " +
 				"GiB, or no cache if the object store is a directory."},

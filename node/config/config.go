@@ -278,7 +278,7 @@ type TierConfig struct {
 	// FetchConcurrency limits the concurrent requests of remote reads (remote.log.reader.threads). It is 0, which is no
 	// limit, unless the setting is set. FetchQueue has no effect: a read waits for its turn and is never rejected.
 	FetchConcurrency, FetchQueue int
-	// FetchMemoryBytes bounds what has been and what is being read (firn.tier.fetch.memory.bytes, 128 MiB).
+	// FetchMemoryBytes bounds what has been and what is being read (firn.tier.fetch.memory.bytes; see fitMemory).
 	FetchMemoryBytes int64
 	// CacheBytes bounds the files of what is read again and again (firn.tier.cache.bytes, 10 GiB; 0: there are none).
 	CacheBytes int64

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // budgets are the settings that bound memory, with what they are by default.
@@ -27,7 +29,7 @@ func longOf(t *testing.T, cfg Config, name string) int64 {
 }
 
 func TestDefaultsFitTheMemoryThereIs(t *testing.T) {
-	for _, bytes := range []int64{1, 64 << 20, 160 << 20, 1 << 30, 4 << 30} {
+	for _, bytes := range []int64{1, 64 << 20, 160 << 20, 1 << 30, 2 << 30} {
 		cfg := load(t, Sources{MemoryBytes: bytes})
 		// Answers take as much again as requests, and as what was read from the object store.
 		together := 2*cfg.Server.MaxInFlightBytes + cfg.Server.MaxPooledBytes +
@@ -49,8 +51,8 @@ func TestDefaultsFitTheMemoryThereIs(t *testing.T) {
 	}
 }
 
-func TestDefaultsStayWhereMemoryIsPlenty(t *testing.T) {
-	for _, bytes := range []int64{0, 8 << 30, math.MaxInt64} {
+func TestDefaultsStayWhereMemoryIsUnknown(t *testing.T) {
+	for _, bytes := range []int64{0, math.MaxInt64} {
 		cfg := load(t, Sources{MemoryBytes: bytes})
 		for name, usual := range budgets {
 			if is := longOf(t, cfg, name); is != usual {
@@ -78,5 +80,49 @@ func TestWhatSomebodyHasSetIsNotFittedToMemory(t *testing.T) {
 	cfg = load(t, Sources{MemoryBytes: 160 << 20, Set: []string{"queued.max.request.bytes=-1"}})
 	if is := cfg.Server.MaxInFlightBytes; is != math.MaxInt64 {
 		t.Errorf("requests are bounded by %d bytes though somebody wants no bound", is)
+	}
+}
+
+func TestMemoryDefaultsFollowTheMachineAndAreDescribed(t *testing.T) {
+	for memory, want := range map[int64][4]int64{ // in MiB
+		512: {64, 8, 64, 64}, 2 << 10: {256, 32, 128, 128}, 4 << 10: {512, 64, 256, 128}, 8 << 10: {1024, 128, 512, 128},
+		64 << 10: {2048, 128, 4096, 128}, 1 << 20: {4096, 128, 8192, 128},
+	} {
+		cfg := load(t, Sources{MemoryBytes: memory << 20})
+		described := map[string]settings.Entry{}
+		for _, entry := range settings.DescribeBroker(settings.BrokerLayers{Static: cfg.Settings.Lookup}) {
+			described[entry.Name] = entry
+		}
+		for i, limit := range []struct {
+			name  string
+			bytes int64
+		}{
+			{"queued.max.request.bytes", cfg.Server.MaxInFlightBytes},
+			{"firn.socket.max.answer.bytes", cfg.Server.MaxInFlightBytesPerConnection},
+			{"firn.tier.fetch.memory.bytes", cfg.Tier.FetchMemoryBytes},
+			{"log.cleaner.dedupe.buffer.size", cfg.Cleaner.DedupeBufferBytes},
+		} {
+			if limit.bytes != want[i]<<20 {
+				t.Errorf("with %d MiB, %s is %d MiB, want %d", memory, limit.name, limit.bytes>>20, want[i])
+			}
+			entry, text := described[limit.name], strconv.FormatInt(limit.bytes, 10)
+			if *entry.Value != text || *entry.Synonyms[0].Value != text || entry.Source != settings.BuiltIn {
+				t.Errorf("with %d MiB, %s is described as %s from source %d", memory, limit.name, *entry.Value, entry.Source)
+			}
+		}
+		if cfg.Server.MaxPooledBytes > 64<<20 {
+			t.Errorf("with %d MiB, an idle node keeps %d bytes of buffers", memory, cfg.Server.MaxPooledBytes)
+		}
+	}
+}
+
+func TestMemorySettingsStayExactOnALargeMachine(t *testing.T) {
+	for name, usual := range budgets {
+		for _, want := range []int64{usual, usual/2 + 1} {
+			cfg := load(t, Sources{MemoryBytes: 256 << 30, Set: []string{name + "=" + strconv.FormatInt(want, 10)}})
+			if got := longOf(t, cfg, name); got != want || strings.Contains(noticesOf(cfg), name+"=") {
+				t.Errorf("%s was set to %d and is %d, with the notices %q", name, want, got, noticesOf(cfg))
+			}
+		}
 	}
 }

@@ -23,8 +23,8 @@ type Sources struct {
 	Set []string
 	// DataDir is what --data-dir said: another way to set firn.data.dir.
 	DataDir string
-	// MemoryBytes is what the process should take of memory, 0 for no limit. Defaults that would be too much for it are
-	// lowered.
+	// MemoryBytes is the memory that the node may use. The defaults of its memory limits follow it, down and up. With 0
+	// they are fixed: loading a configuration never looks at the machine's memory.
 	MemoryBytes int64
 	// AddScram is what --add-scram said: users for a cluster that has none, as kafka-storage.sh takes them.
 	AddScram []string

@@ -89,7 +89,7 @@ func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
 	if store != "" {
 		settings = append(settings, "firn.object.store="+store)
 	}
-	cfg, err := firn.LoadConfig(firn.Sources{DataDir: dir, Set: settings})
+	cfg, err := firn.LoadConfig(firn.Sources{DataDir: dir, Set: settings, MemoryBytes: findMemory().bytes()})
 	if err != nil {
 		return cfg, fmt.Errorf("configure the demo's broker: %w", err)
 	}

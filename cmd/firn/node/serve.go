@@ -114,17 +114,17 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies) error {
 	return nil
 }
 
-// boundMemory has Go's collector work harder before the container's limit is reached, at which the kernel would kill
-// the process. GOMEMLIMIT is somebody's own word and stays.
+// boundMemory has Go's collector work harder before the machine or the container runs out of memory, and the kernel
+// kills the process. An explicit GOMEMLIMIT stays.
 func boundMemory(logger *slog.Logger) {
 	memory := findMemory()
-	if memory.container == 0 {
+	if memory.total == 0 {
 		return
 	}
 	debug.SetMemoryLimit(memory.collector)
-	logger.Info("detected container memory limit", "mib", memory.container>>20, "collector_mib", memory.collector>>20)
-	if memory.container < leastMemory {
-		logger.Warn("container memory limit is below the minimum for a node: increase it", "least_mib", leastMemory>>20)
+	logger.Info("detected memory limit", "mib", memory.total>>20, "collector_mib", memory.collector>>20)
+	if memory.total < leastMemory {
+		logger.Warn("memory limit is below the minimum for a node: increase it", "least_mib", leastMemory>>20)
 	}
 }
 

@@ -50,6 +50,7 @@ resources:
     cpu: 500m
     memory: 1Gi
   limits:
+    # The defaults of firn's memory settings follow this limit, or the machine's memory without it.
     memory: 1Gi
 
 # A pod is ready once its replicas are in sync. A rolling update waits this much longer before it restarts the next
