@@ -27,6 +27,13 @@ type Row struct {
 // Rows returns the current rows of an append table of one partition, sorted by offset. The table is at an object store
 // URL. S3 credentials come from the environment.
 func Rows(ctx context.Context, url string) ([]Row, error) {
+	all, err := Read[Row](ctx, url)
+	slices.SortFunc(all, func(a, b Row) int { return cmp.Compare(a.Offset, b.Offset) })
+	return all, err
+}
+
+// Read returns the current rows of a table without delete files, in any order.
+func Read[T any](ctx context.Context, url string) ([]T, error) {
 	handle, err := catalog.Open(ctx, catalog.Options{To: url, Store: objectstore.Dependencies{
 		Logger: slog.New(slog.DiscardHandler), FS: vfs.OS(), Rand: rand.New(rand.NewPCG(1, 1)),
 	}})
@@ -42,19 +49,18 @@ func Rows(ctx context.Context, url string) ([]Row, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the table's files: %w", err)
 	}
-	var all []Row
+	var all []T
 	for _, file := range files {
-		rows, err := rowsOf(ctx, table.Storage, file)
+		rows, err := rowsOf[T](ctx, table.Storage, file)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", file.Path, err)
 		}
 		all = append(all, rows...)
 	}
-	slices.SortFunc(all, func(a, b Row) int { return cmp.Compare(a.Offset, b.Offset) })
 	return all, nil
 }
 
-func rowsOf(ctx context.Context, storage *iceberg.Storage, file iceberg.DataFile) ([]Row, error) {
+func rowsOf[T any](ctx context.Context, storage *iceberg.Storage, file iceberg.DataFile) ([]T, error) {
 	if file.Content != iceberg.Data {
 		return nil, fmt.Errorf("unsupported file content %v", file.Content)
 	}
@@ -66,5 +72,5 @@ func rowsOf(ctx context.Context, storage *iceberg.Storage, file iceberg.DataFile
 	if err != nil {
 		return nil, err
 	}
-	return parquet.Read[Row](bytes.NewReader(data), int64(len(data)))
+	return parquet.Read[T](bytes.NewReader(data), int64(len(data)))
 }

@@ -15,10 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedLostAndRestored(t *testing.T) {
-	r := startRolling(t)
+func TestUnderLoadAReleaseIsUpgradedDowngradedLostAndRestored(t *testing.T) {
+	eachRolling(t, testUpgradeAndRestore)
+}
+
+func testUpgradeAndRestore(t *testing.T, r *rolling) {
 	f := r.fleet
-	for _, binary := range []string{f.today, *latestBinary, f.today} {
+	for _, binary := range []string{f.today, r.older, f.today} {
 		for id := 1; id <= len(f.nodes); id++ {
 			r.replace(id, binary)
 		}

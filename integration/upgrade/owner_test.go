@@ -20,20 +20,34 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-var latestBinary = flag.String("latest-release", "", "the firn of the latest release")
+var (
+	level8Binary = flag.String("level8-release", "", "the firn of release 0.4")
+	latestBinary = flag.String("latest-release", "", "the firn of the latest release")
+)
 
-// rolling is a cluster under load whose nodes change between the latest release and this tree.
+// eachRolling runs a test on a new cluster of each release.
+func eachRolling(t *testing.T, test func(*testing.T, *rolling)) {
+	t.Run("0.4", func(t *testing.T) { test(t, startRolling(t, *level8Binary, command.Level8)) })
+	t.Run("latest", func(t *testing.T) { test(t, startRolling(t, *latestBinary, command.Level9)) })
+}
+
+// rolling is a cluster under load whose nodes change between a release and this tree.
 type rolling struct {
 	*load
 	fleet    *fleet
 	binaries map[int]string // by node
 	http     []string
+	older    string // the binary of the release
+	level    int16  // its highest feature level
 }
 
 // The check that the bucket is the cluster's own must pass on what controllers of either release have written.
 func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
-	r := startRolling(t)
-	older, newer := *latestBinary, r.fleet.today
+	eachRolling(t, testOwnerDuringUpgrade)
+}
+
+func testOwnerDuringUpgrade(_ *testing.T, r *rolling) {
+	older, newer := r.older, r.fleet.today
 	stopWatching := r.watchHealth()
 	defer stopWatching()
 
@@ -47,7 +61,7 @@ func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
 			r.replace(id, newer)
 		}
 	}
-	r.awaitLevel(command.Level8)
+	r.awaitLevel(r.level)
 	r.expectHealthy()
 
 	r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
@@ -62,20 +76,20 @@ func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
 	r.expectHealthy()
 }
 
-func startRolling(t *testing.T) *rolling {
-	r := &rolling{fleet: newFleet(t), binaries: map[int]string{}}
+func startRolling(t *testing.T, older string, level int16) *rolling {
+	r := &rolling{fleet: newFleet(t), binaries: map[int]string{}, older: older, level: level}
 	f := r.fleet
 	ports, err := launch.FreePorts(t.Context(), len(f.nodes))
 	must(t, err)
 	for i, port := range ports {
-		r.http, r.binaries[i+1] = append(r.http, fmt.Sprint("127.0.0.1:", port)), *latestBinary
+		r.http, r.binaries[i+1] = append(r.http, fmt.Sprint("127.0.0.1:", port)), older
 		f.settings[i] = append(f.settings[i], "firn.http.listener="+r.http[i], "firn.tier.checkpoint.interval.ms=1000",
 			"firn.tier.gc.grace.ms=5000")
 	}
-	f.start(*latestBinary, 1, 2, 3)
+	f.start(older, 1, 2, 3)
 	r.load = startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	r.awaitVoters(len(f.nodes))
-	r.awaitLevel(command.Level8)
+	r.awaitLevel(r.level)
 	r.expectProgress()
 	return r
 }

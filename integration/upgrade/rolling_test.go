@@ -217,7 +217,7 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	l.move(2, 1)
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
-	f.expectHealth(l.user, 3, "all its brokers support level 9")
+	f.expectHealth(l.user, 3, "all its brokers support level "+strconv.Itoa(newestLevel))
 	l.alter("firn.rebalance", "true") // which 765d2a5 does not know
 	f.replace(l, *clusterBinary, 3, 1, 2)
 	l.alter("log.retention.ms", "86400000")

@@ -64,7 +64,7 @@ func siteArchive(commit, end string) string {
 }
 
 func siteSize(end string) int {
-	if end == ofThree {
+	if end == ofThree || end == recovered {
 		return 3
 	}
 	return 1

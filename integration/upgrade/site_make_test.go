@@ -24,7 +24,7 @@ func TestMakeTheArchivesOfEveryFeature(t *testing.T) {
 	if *releaseCommit == "" {
 		t.Skip("`make released-data` makes archives")
 	}
-	for _, end := range []string{stopped, killed, ofThree} {
+	for _, end := range []string{stopped, killed, ofThree, recovered} {
 		t.Run(end, func(t *testing.T) {
 			archive, err := filepath.Abs(siteArchive(*releaseCommit, end))
 			must(t, err)
@@ -33,12 +33,16 @@ func TestMakeTheArchivesOfEveryFeature(t *testing.T) {
 			}
 			dir := t.TempDir()
 			s := newSite(t, *releaseBinary, dir, siteSize(end))
-			s.fill()
+			if end == recovered {
+				s.fillRecovered()
+			} else {
+				s.fill()
+			}
 			if end == stopped {
 				s.stop(1)
 			}
-			for _, id := range append(s.ids(), sourceID) {
-				s.nodes[id].Kill()
+			for _, node := range s.nodes {
+				node.Kill()
 			}
 			for _, node := range s.nodes {
 				must(t, os.Remove(filepath.Join(node.Dir, "firn.out")))
@@ -84,7 +88,7 @@ func (s *site) fill() {
 	s.firn("", "export "+packedTopic+" --to "+siteDir+"/export")
 	s.firn("", "topic alter "+heldTopic+" -c firn.hold=true")
 	s.firn("", "topic alter "+peopleTopic+" -c firn.export.table=old.people -c firn.export.interval.ms=1000")
-	s.expectTable(oldValues(peopleTopic))
+	s.expectTable(peopleTopic, oldValues(peopleTopic))
 	s.firn(erasedKey+"\n", "erase "+peopleTopic+" --keys - --wait")
 	deleted, err := s.admin.DeleteRecords(s.t.Context(), kadm.Offsets{hiddenTopic: {0: {At: hiddenBelow}}})
 	must(s.t, errors.Join(err, deleted.Error()))
@@ -120,6 +124,11 @@ func (u *user) create(topic string, settings ...string) {
 func (u *user) writeTopic(topic string, settings ...string) {
 	u.t.Helper()
 	u.create(topic, append(settings, "segment.ms=1000")...)
+	u.writeOldValues(topic)
+}
+
+func (u *user) writeOldValues(topic string) {
+	u.t.Helper()
 	var records []*kgo.Record
 	for offset, value := range oldValues(topic) {
 		at := historyBegins.Add(time.Duration(offset/oldSegmentRecords) * segmentStep)

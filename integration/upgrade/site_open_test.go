@@ -26,58 +26,73 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// openSite unpacks an archive of 1f846b96 and starts its source.
-func openSite(t *testing.T, end string) *site {
+// siteRelease is a release that has archives with every feature in use, at its highest feature level.
+type siteRelease struct {
+	commit string
+	level  int16
+}
+
+func siteReleases() []siteRelease {
+	return []siteRelease{{"1f846b96", command.Level8}, {"15841790", command.Level9}}
+}
+
+// unpackSite unpacks an archive for the binary of this tree, and starts no node.
+func unpackSite(t *testing.T, commit, end string) *site {
 	dir := t.TempDir()
-	must(t, unpack(siteArchive("1f846b96", end), dir))
+	must(t, unpack(siteArchive(commit, end), dir))
 	binary, err := filepath.Abs(cmp.Or(os.Getenv("FIRN_BIN"), "../../bin/firn"))
 	must(t, err)
-	s := newSite(t, binary, dir, siteSize(end))
-	s.start([]int{sourceID})
-	return s
+	return newSite(t, binary, dir, siteSize(end))
+}
+
+// eachSite runs a test on some archives of every release, with only the source started.
+func eachSite(t *testing.T, ends []string, test func(s *site, level int16)) {
+	for _, release := range siteReleases() {
+		for _, end := range ends {
+			t.Run(release.commit+"-"+end, func(t *testing.T) {
+				s := unpackSite(t, release.commit, end)
+				s.start([]int{sourceID})
+				test(s, release.level)
+			})
+		}
+	}
 }
 
 func TestEveryFeatureContinuesOnWhatAReleaseHasStored(t *testing.T) {
-	for _, end := range []string{stopped, killed, ofThree} {
-		t.Run(end, func(t *testing.T) {
-			s := openSite(t, end)
-			s.start(s.ids())
-			s.awaitLevel(command.Level8)
-			s.expectStored()
-			s.expectStreamsMember()
-			s.advance()
+	eachSite(t, []string{stopped, killed, ofThree}, func(s *site, level int16) {
+		s.start(s.ids())
+		s.awaitLevel(level)
+		s.expectStored()
+		s.expectStreamsMember()
+		s.advance()
 
-			s.raise()
-			s.stop(s.ids()...)
-			s.start(s.ids())
-			s.expectStored()
-			s.advance()
-			s.finish()
+		s.raise()
+		s.stop(s.ids()...)
+		s.start(s.ids())
+		s.expectStored()
+		s.advance()
+		s.finish()
 
-			s.stop(s.ids()...)
-			s.restore()
-			s.awaitLevel(newestLevel)
-			s.expectTopics()
-			s.expectHealthy()
-			s.expectLogin()
-		})
-	}
+		s.stop(s.ids()...)
+		s.restore(0)
+		s.awaitLevel(newestLevel)
+		s.expectTopics()
+		s.expectHealthy()
+		s.expectLogin()
+	})
 }
 
 func TestEveryFeatureIsRestoredFromTheBucketOfARelease(t *testing.T) {
-	for _, end := range []string{killed, ofThree} {
-		t.Run(end, func(t *testing.T) {
-			s := openSite(t, end)
-			s.restore()
-			s.firn("", "link resume old")
-			s.awaitLevel(command.Level8)
-			s.expectStored()
-			s.raise()
-			s.advance()
-			s.finish()
-			s.expectLogin()
-		})
-	}
+	eachSite(t, []string{killed, ofThree}, func(s *site, level int16) {
+		s.restore(0)
+		s.firn("", "link resume old")
+		s.awaitLevel(level)
+		s.expectStored()
+		s.raise()
+		s.advance()
+		s.finish()
+		s.expectLogin()
+	})
 }
 
 func (s *site) raise() {
@@ -97,7 +112,7 @@ func (s *site) expectStored() {
 	s.t.Helper()
 	s.awaitReplicas()
 	s.expectTopics()
-	s.expectTable(s.topics[peopleTopic])
+	s.expectTable(peopleTopic, s.topics[peopleTopic])
 	s.expectAccess()
 	s.expectCommitted(groupID, linkedTopic)
 	s.expectCommitted(streamsGroup, packedTopic)
@@ -174,10 +189,10 @@ func valuesOf(rows []lake.Row) (values []string) {
 	return values
 }
 
-func (s *site) expectTable(want []string) {
+func (s *site) expectTable(name string, want []string) {
 	s.t.Helper()
 	s.await("the table has each record once", func(ctx context.Context) bool {
-		rows, err := lake.Rows(ctx, siteStore+"/lake/old/people")
+		rows, err := lake.Rows(ctx, siteStore+"/lake/old/"+name)
 		return err == nil && slices.Equal(valuesOf(rows), want)
 	})
 }
@@ -210,7 +225,7 @@ func (s *site) advance() {
 		return all.Erasures[0].State == view.ErasureDone && all.Erasures[0].Records == oldSegments
 	})
 	s.expectTopics()
-	s.expectTable(s.topics[peopleTopic])
+	s.expectTable(peopleTopic, s.topics[peopleTopic])
 	s.awaitInBucket(s.user, 1)
 	s.expectHealthy()
 }
@@ -228,6 +243,11 @@ func (s *site) advanceRegistry() {
 func (s *site) advanceExport() {
 	s.t.Helper()
 	s.firn("", "export "+packedTopic+" --to "+siteDir+"/export")
+	s.expectExport(s.topics[packedTopic])
+}
+
+func (s *site) expectExport(want []string) {
+	s.t.Helper()
 	files, err := filepath.Glob("export/*.parquet")
 	must(s.t, err)
 	var all []lake.Row
@@ -236,7 +256,7 @@ func (s *site) advanceExport() {
 		must(s.t, err)
 		all = append(all, rows...)
 	}
-	if got := valuesOf(all); !slices.Equal(got, s.topics[packedTopic]) {
+	if got := valuesOf(all); !slices.Equal(got, want) {
 		s.t.Errorf("the export has %.30q", got)
 	}
 }

@@ -144,7 +144,8 @@ func (s *site) stop(ids ...int) {
 }
 
 // restore replaces the directories of the cluster, which does not run, with a restore from its bucket.
-func (s *site) restore() {
+// The command must exit with a status.
+func (s *site) restore(status int) {
 	s.t.Helper()
 	for _, id := range s.ids() {
 		must(s.t, os.RemoveAll(strconv.Itoa(id)))
@@ -153,7 +154,7 @@ func (s *site) restore() {
 	for _, setting := range s.settings(1) {
 		args = append(args, "--set", setting)
 	}
-	s.run("", args...)
+	s.run(status, "", args...)
 	s.start(s.ids())
 	s.awaitVoters(s.size)
 }
@@ -161,10 +162,16 @@ func (s *site) restore() {
 // firn runs a command against the cluster, and returns its standard output.
 func (s *site) firn(stdin, line string) string {
 	s.t.Helper()
-	return s.run(stdin, append(strings.Fields(line), "-b", s.broker)...)
+	return s.run(0, stdin, append(strings.Fields(line), "-b", s.broker)...)
 }
 
-func (s *site) run(stdin string, args ...string) string {
+// firnFails runs a command against the cluster that must exit with a status.
+func (s *site) firnFails(status int, line string) {
+	s.t.Helper()
+	s.run(status, "", append(strings.Fields(line), "-b", s.broker)...)
+}
+
+func (s *site) run(status int, stdin string, args ...string) string {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
@@ -172,8 +179,8 @@ func (s *site) run(stdin string, args ...string) string {
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
 	out, err := cmd.Output()
-	if err != nil {
-		s.t.Fatalf("firn %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
+	if cmd.ProcessState.ExitCode() != status {
+		s.t.Fatalf("firn %s: %v, want exit status %d\n%s%s", strings.Join(args, " "), err, status, out, &stderr)
 	}
 	return string(out)
 }

@@ -13,10 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/registration"
 )
 
 // newestLevel is the highest feature level of this tree.
-const newestLevel = 9
+const newestLevel = registration.NewestLevel
 
 // Each old topic has one partition with oldSegments segments, too few for a merge. The last one stays local.
 const oldSegments, oldSegmentRecords = 6, 10
