@@ -154,3 +154,29 @@ func TestWaitingFetchCountsCommittedBytesWithinItsLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitingFetchNoticesChangesOfCountedPartitions(t *testing.T) {
+	for name, change := range map[string]func(*testNode){
+		"the last missing batch": func(n *testNode) { n.produce("a", 3, "record") },
+		"a new leader epoch":     (*testNode).bumpEpoch,
+	} {
+		for _, sessionEpoch := range []int32{-1, 0} {
+			synctest.Test(t, func(t *testing.T) {
+				const batches = 3 * waitingPartitions
+				n := newTestNode(t, nil)
+				n.createTopic("a", waitingPartitions)
+				reply := startWaiting(n, func(req *kmsg.FetchRequest) {
+					req.SessionEpoch, req.MinBytes = sessionEpoch, int32((batches+1)*len(batch("record")))
+					req.Topics[0].Partitions[0].CurrentLeaderEpoch = 0
+				})[0]
+				for i := range int32(batches) {
+					n.produce("a", i%waitingPartitions, "record")
+				}
+				before := hasCompleted(reply)
+				if change(n); before || !hasCompleted(reply) {
+					t.Errorf("session epoch %d: completed before %s: %v, after it: %v", sessionEpoch, name, before, hasCompleted(reply))
+				}
+			})
+		}
+	}
+}

@@ -66,6 +66,7 @@ type Fetch struct {
 	// tallies remember what was counted while the fetch waits for MinBytes. tally is the one in use.
 	tallies map[tallyKey]storage.Tally
 	tally   storage.Tally
+	counts  []partitionCount // by the index in partitions
 
 	mu        sync.Mutex // guards the fields below, and the values of cold
 	cold      map[*Partition]*pendingRead
@@ -336,7 +337,7 @@ func (f *Fetch) satisfied() bool {
 		f.looked = false // the one after this comes when nothing can be missed any more
 		return false
 	}
-	if f.nothing && !time.Now().Before(f.deadline) {
+	if f.nothing && !time.Now().Before(f.deadline) || f.fallsShort() {
 		return false
 	}
 	cold := f.look(f.count)

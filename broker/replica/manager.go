@@ -210,6 +210,7 @@ func (m *Manager) Drain() {
 func (m *Manager) WakeAll() {
 	waiting := map[*Session]bool{}
 	for _, p := range m.Partitions() {
+		p.changes.Add(1)
 		m.waiters.Check(p)
 		m.copying.Check(p)
 		for _, session := range p.subscribers.mark(everybody, nil) {

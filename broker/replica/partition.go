@@ -38,6 +38,7 @@ type Partition struct {
 	state  atomic.Pointer[leadership]
 
 	subscribers subscribers
+	changes     atomic.Uint64 // grows before the waiting fetches of consumers are checked
 	cleaned     cleanedReplicas
 	throttled   throttled
 	first       firstBatches

@@ -267,6 +267,7 @@ func (f *subscribers) mark(who audience, into []*Session) []*Session {
 
 // changed lets everybody who waits for the partition look again. What has changed is visible already.
 func (p *Partition) changed() {
+	p.changes.Add(1)
 	p.manager.waiters.Check(p)
 	p.wake(everybody)
 }
