@@ -26,7 +26,7 @@ func table() []entry {
 		coordinatorRows(),
 
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		deepRows(), wideRows(), attachRows(), besideRows(), linkRows(),
+		deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
 		replicatedRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)

@@ -61,9 +61,10 @@ const (
 
 	Stored Metric = "stored, MB"
 
-	Elapsed    Metric = "time, s"
-	PerObject  Metric = "requests/object"
-	Downloaded Metric = "downloaded, MB"
+	Elapsed       Metric = "time, s"
+	PerObject     Metric = "requests/object"
+	Downloaded    Metric = "downloaded, MB"
+	PerStoredByte Metric = "downloaded ÷ stored bytes"
 
 	FirstRecord  Metric = "start to first record, ms"
 	IdleRequests Metric = "idle, requests/minute"
