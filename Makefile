@@ -40,6 +40,8 @@ LATEST_RELEASE ?= 15841790
 SOAK_FOR ?= 1h
 SOAK_INTERVAL ?= 1m
 SOAK_SEED ?= 0
+# The size of the topic of `make long-replay`.
+REPLAY_MB ?= 5000
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The scenarios of one cluster in fake time.
@@ -110,7 +112,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
-	long-links long-timers long-disasters long-race-rest long-race-parts long-guards long-containers
+	long-links long-timers long-disasters long-race-rest long-race-parts long-guards long-containers long-replay
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -136,6 +138,10 @@ long-erasure: build versitygw ## erase keys on three processes with kill -9 in e
 long-replicas: build versitygw python java ## replay through three read replicas while they and their source are killed
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v ./integration/clients \
 	  -run '^TestGroupsReplayThroughReadReplicas' -args -replica-rounds 3
+
+long-replay: build versitygw python java ## replay 64 cold partitions with the Java consumer and librdkafka, from a broker and a read replica (REPLAY_MB=5000)
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v ./integration/clients \
+	  -run '^TestLongReplay' -args -replay-mb $(REPLAY_MB)
 
 long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \

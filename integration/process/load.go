@@ -25,6 +25,9 @@ func (n *Node) resident() int64 { return n.status("VmRSS") << 10 }
 
 func (n *Node) threads() int { return int(n.status("Threads")) }
 
+// PeakMemory returns the most resident memory that the node's process has had, in bytes.
+func (n *Node) PeakMemory() int64 { return n.status("VmHWM") << 10 }
+
 // status is a number in /proc/PID/status.
 func (n *Node) status(key string) int64 {
 	n.t.Helper()

@@ -66,12 +66,14 @@ type Command struct {
 	Stdin string
 	Env   []string // added to that of the test
 	Dir   string
+	// Timeout ends a Run that hangs; 0 is runTimeout.
+	Timeout time.Duration
 }
 
 // Run runs a program to its end, whatever its exit status.
 func (c Command) Run(t testing.TB) Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.Timeout, runTimeout))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin = c.Dir, append(os.Environ(), c.Env...), strings.NewReader(c.Stdin)
