@@ -3,7 +3,7 @@ package storage
 import "io"
 
 // Tally remembers where the records of a waiting fetch begin and end, so that counting them again after an append
-// needs no read of the file. The zero value is ready for use. It belongs to one log, and is not safe for concurrent use.
+// needs no read of the file. The zero value is ready for use. It belongs to one log and one goroutine at a time.
 type Tally struct {
 	requested int64 // the offset of the request
 	offset    int64 // where the search begins: beyond requested if compaction left a hole at the end of its segment
