@@ -9,9 +9,11 @@ import (
 	"github.com/firnlog/firn/internal/invariant"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/metastore/command"
 )
 
-// Serve implements rpc.Server. The handler is called only while this node leads the quorum.
+// Serve implements rpc.Server. The handler is called only while this node leads the quorum, and its context is
+// bound to that term (command.InTerm).
 func (s *Store) Serve(kind rpc.Kind, handler rpc.Handler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +79,7 @@ func (s *Store) answerQuestion(ctx context.Context, from kafka.BrokerID, kind by
 	if duty == nil { // the node is starting, or it is of another release
 		return 0, applied{err: fmt.Errorf("the controller has no handler for RPC kind %q: %w", kind, ErrNotLeader)}
 	}
-	answer, err := duty(ctx, from, question)
+	answer, err := duty(command.InTerm(ctx, s.reign.Load()), from, question)
 	return s.Latest().Index, applied{result: answer, err: err}
 }
 

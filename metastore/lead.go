@@ -48,7 +48,11 @@ func (s *Store) follow(quorum *raft.Raft, leadership <-chan bool) {
 		}
 		if leader != told {
 			told = leader
-			s.publishController(leader)
+			var term uint64
+			if leader == s.options.NodeID {
+				term = s.reign.Load()
+			}
+			s.publishController(leader, term)
 		}
 	}
 }
@@ -58,7 +62,7 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 	start, term := time.Now(), quorum.CurrentTerm()
 	err := quorum.Barrier(0).Error()
 	if err == nil {
-		s.publishController(s.options.NodeID)
+		s.publishController(s.options.NodeID, term)
 		err = s.nameCluster(quorum)
 	}
 	if err != nil {
@@ -134,8 +138,9 @@ func (s *Store) lostLeadership(message string, args ...any) {
 }
 
 // publishController tells the watchers who leads, after all commands before the barrier. It does not wait for them.
-func (s *Store) publishController(controller kafka.BrokerID) {
-	s.watchers.publish(update{controller: controller})
+// term is 0 unless this node leads.
+func (s *Store) publishController(controller kafka.BrokerID, term uint64) {
+	s.watchers.publish(update{controller: controller, term: term})
 	if controller != kafka.NoBroker {
 		s.succession.elected(controller)
 	}

@@ -20,9 +20,12 @@ const (
 	leaderRetry = 50 * time.Millisecond
 )
 
+var errTermEnded = errors.New("the controller's term has ended")
+
 // proposal is a command on its way into the log.
 type proposal struct {
 	data []byte
+	term uint64       // the only one in which it may be appended; 0: any
 	done chan applied // has room for the answer, so that nobody waits for a caller who has left
 }
 
@@ -35,6 +38,8 @@ type flight struct {
 // Propose appends a command to the log, on whichever node leads the quorum. It returns the result once this node has
 // applied the command and notified every watcher, so that its effects are visible. If the state machine rejects the
 // command, the error has a Kafka code and may come with a result (see package command).
+//
+// With a context from command.InTerm, only this node appends the command, and only in that term.
 //
 // After ErrUnknownOutcome, which is also returned if ctx ends while the command is in flight, the command may or may
 // not be applied. After any other error of Propose itself, it is not applied.
@@ -85,7 +90,31 @@ func (s *Store) propose(ctx context.Context, cmd command.Command, data []byte) a
 	if s.options.Cluster == nil {
 		return s.append(ctx, cmd)
 	}
+	if term, bound := command.TermOf(ctx); bound {
+		return s.proposeInTerm(ctx, cmd, term)
+	}
 	return s.untilLed(ctx, func() applied { return s.proposeOnce(ctx, cmd, data) })
+}
+
+// proposeInTerm tries only while the term lasts: the node may still be taking over, or attempting a transfer.
+func (s *Store) proposeInTerm(ctx context.Context, cmd command.Command, term uint64) applied {
+	outcome := s.untilLed(ctx, func() applied {
+		switch {
+		case !leadsIn(s.raft.Load(), term):
+			return applied{err: errTermEnded, proposing: true}
+		case !s.leads.Load():
+			return applied{err: ErrNotLeader}
+		}
+		return s.append(ctx, cmd)
+	})
+	if errors.Is(outcome.err, errTermEnded) { // the sender of an RPC repeats it at the next controller
+		outcome.err = fmt.Errorf("%w: %w", errTermEnded, ErrNotLeader)
+	}
+	return outcome
+}
+
+func leadsIn(running *raft.Raft, term uint64) bool {
+	return running != nil && running.State() == raft.Leader && running.CurrentTerm() == term
 }
 
 // untilLed tries until there is a leader that does what is asked for.
@@ -133,10 +162,12 @@ func unanswered(err error) error {
 
 // append has this node, if it leads, append a command, and waits until it is applied.
 func (s *Store) append(ctx context.Context, cmd command.Command) applied {
+	var term uint64
 	if s.options.Cluster != nil {
 		cmd = command.At(cmd, s.ElapsedMs())
+		term, _ = command.TermOf(ctx)
 	}
-	p := &proposal{data: command.Encode(cmd), done: make(chan applied, 1)}
+	p := &proposal{data: command.Encode(cmd), term: term, done: make(chan applied, 1)}
 	select {
 	case s.proposals <- p:
 	case <-s.stopping:
@@ -158,6 +189,10 @@ func (s *Store) submit(quorum *raft.Raft, inFlight chan<- flight) {
 	for {
 		select {
 		case p := <-s.proposals:
+			if p.term != 0 && !leadsIn(quorum, p.term) { // it may have waited behind other proposals
+				p.done <- applied{err: ErrNotLeader}
+				continue
+			}
 			inFlight <- flight{proposal: p, future: quorum.ApplyLog(raft.Log{Data: p.data}, 0)}
 		case <-s.stopping:
 			return

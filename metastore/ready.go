@@ -43,8 +43,8 @@ func (s *Store) isReady() bool { return s.leads.Load() && !s.founding.Load() }
 // deletion.
 func (s *Store) ConfirmLeader() error {
 	term, running := s.reign.Load(), s.raft.Load()
-	leads := func() bool { return s.isReady() && running.State() == raft.Leader && running.CurrentTerm() == term }
-	if running == nil || !leads() {
+	leads := func() bool { return s.isReady() && leadsIn(running, term) }
+	if !leads() {
 		return ErrNotLeader
 	}
 	others, needed := s.otherVoters(running)

@@ -15,6 +15,7 @@ type update struct {
 	image      *image.Image // nil if only the controller changed
 	delta      image.Delta
 	controller kafka.BrokerID // if image is nil
+	term       uint64         // likewise
 	number     uint64         // counts the published updates
 }
 
@@ -87,9 +88,9 @@ func (w *watchers) publish(u update) {
 	if before := w.latest.Load(); u.image == nil {
 		u.image, u.delta = before, image.Delta{Index: before.Index, ControllerChanged: true}
 	} else {
-		u.controller = before.Controller
+		u.controller, u.term = before.Controller, before.ControllerTerm
 	}
-	u.image = u.image.With(func(next *image.Image) { next.Controller = u.controller })
+	u.image = u.image.With(func(next *image.Image) { next.Controller, next.ControllerTerm = u.controller, u.term })
 	w.latest.Store(u.image)
 	if !u.delta.Empty() {
 		for _, tell := range w.prompt {

@@ -185,6 +185,9 @@ func now(req *wire.Request, body kmsg.Response) wire.Reply {
 // store. It must not touch the request's frame.
 func later(req *wire.Request, finish func(ctx context.Context) kmsg.Response) wire.Reply {
 	version, correlationID, ctx := req.Version, req.CorrelationID, req.Conn.Context
+	if req.ControllerTerm != 0 {
+		ctx = command.InTerm(ctx, req.ControllerTerm)
+	}
 	return wire.Reply{Finish: func() *wire.Response {
 		return wire.EncodeResponse(version, correlationID, finish(ctx))
 	}}

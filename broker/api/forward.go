@@ -33,7 +33,10 @@ type Forwarder interface {
 // responded, the client gets REQUEST_TIMED_OUT, as in Kafka.
 func (h *Handlers) atController(handle route) route {
 	return func(ctx context.Context, req *wire.Request) wire.Reply {
-		if h.options.Forwarder == nil || h.staysHere(req) || h.isController(req.Conn) {
+		if h.options.Forwarder == nil || h.staysHere(req) {
+			return handle(ctx, req)
+		}
+		if req.ControllerTerm = h.controllerTerm(req.Conn); req.ControllerTerm != 0 {
 			return handle(ctx, req)
 		}
 		request, conn := encodeForwarded(req, h.options.Authorizer.Policy()), req.Conn
@@ -64,17 +67,24 @@ func (h *Handlers) atController(handle route) route {
 // confirmTimeout is how long a request waits for the controller's own image before it is forwarded like any other.
 const confirmTimeout = 2 * time.Second
 
-// isController reports whether this node may decide from its image. The image cannot tell: that of a former controller
-// which is cut off, or whose disk hangs, still names it. A request that proposes nothing would never find out.
-func (h *Handlers) isController(conn *wire.Conn) bool {
+// controllerTerm returns the term in which this node may decide from its image, or 0. The image cannot tell: that of a
+// former controller which is cut off, or whose disk hangs, still names it. A request that proposes nothing would never
+// find out.
+func (h *Handlers) controllerTerm(conn *wire.Conn) uint64 {
 	img := h.options.Metadata.Image()
-	if named := img.Controller == h.options.BrokerID; !named || img.Alone() {
-		return named
+	switch {
+	case img.Controller != h.options.BrokerID:
+		return 0
+	case img.Alone():
+		return img.ControllerTerm
 	}
 	conn.BeforeWait()
 	ctx, cancel := context.WithTimeout(conn.Context, confirmTimeout)
 	defer cancel()
-	return h.options.Forwarder.ConfirmController(ctx) == nil
+	if h.options.Forwarder.ConfirmController(ctx) != nil {
+		return 0
+	}
+	return h.options.Metadata.Image().ControllerTerm
 }
 
 // staysHere reports whether this broker answers a request that is of an API for the controller.

@@ -209,3 +209,26 @@ func TestTheControllerCarriesOutOnlyWhatChangesTheCluster(t *testing.T) {
 		}
 	}
 }
+
+// termRecorder notes the term to which the last proposal was bound.
+type termRecorder struct {
+	Metadata
+	term uint64
+}
+
+func (r *termRecorder) Propose(ctx context.Context, cmd command.Command) (any, error) {
+	r.term, _ = command.TermOf(ctx)
+	return r.Metadata.Propose(ctx, cmd)
+}
+
+func TestAdminRequestAtTheControllerIsBoundToItsTerm(t *testing.T) {
+	controller := newTestNode(t, nil)
+	options := controller.handlers.options
+	recorder := &termRecorder{Metadata: options.Metadata}
+	options.Metadata, options.Forwarder = recorder, &toController{away: true}
+	controller.handlers = New(options)
+	controller.createTopic("flights", 1)
+	if want := controller.meta.Image().ControllerTerm; want == 0 || recorder.term != want {
+		t.Errorf("proposed in term %d, want %d", recorder.term, want)
+	}
+}

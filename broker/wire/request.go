@@ -21,6 +21,8 @@ type Request struct {
 	UnsupportedVersion bool
 	// FromFollower is set by the handler of a Fetch that another replica has sent, which is measured apart.
 	FromFollower bool
+	// ControllerTerm is the term in which this node handles the request as the controller, or 0.
+	ControllerTerm uint64
 	// Reserved says that the request holds memory of the node's budget until its response is encoded.
 	Reserved   bool
 	Conn       *Conn

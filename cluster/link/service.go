@@ -99,7 +99,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		for _, t := range wanted {
 			if retry.Wake(t.changed); running[t] == nil {
-				ctx, cancel := context.WithCancel(ctx)
+				ctx, cancel := context.WithCancel(command.InTerm(ctx, t.term))
 				running[t] = cancel
 				group.Go(func() { defer cancel(); t.runPolls(ctx) })
 				group.Go(func() { t.runRepairs(ctx) })
@@ -146,8 +146,9 @@ func (s *Service) task(name string) *task {
 }
 
 func (s *Service) taskLocked(name string) *task {
-	if s.tasks[name] == nil {
+	if term := s.options.Metadata.Image().ControllerTerm; s.tasks[name] == nil || s.tasks[name].term != term {
 		s.tasks[name] = newTask(&s.options, name)
+		s.tasks[name].term = term
 	}
 	return s.tasks[name]
 }

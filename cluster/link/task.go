@@ -22,6 +22,7 @@ import (
 type task struct {
 	*Options
 	name    string
+	term    uint64 // of the controller; each term has its own task
 	logger  *slog.Logger
 	client  *source.Client // only for a link that may not exist
 	changed chan struct{}  // has room for one: a topic may have been left sealed

@@ -82,12 +82,17 @@ const (
 
 // Run works until ctx ends.
 func (r *Rebalancer) Run(ctx context.Context) error {
+	var term uint64
 	for {
 		var next <-chan time.Time
 		img, cfg := r.options.Metadata.Image(), r.options.Config()
+		if img.ControllerTerm != term {
+			term = img.ControllerTerm
+			r.rest()
+		}
 		cfg.On = cfg.On && len(img.Brokers) > 1
 		if img.Controller == r.options.NodeID && (cfg.On || img.BrokerConfig("")[settings.ReassignNote] != "") {
-			next = time.After(r.step(ctx, img, cfg))
+			next = time.After(r.step(command.InTerm(ctx, term), img, cfg))
 		} else {
 			r.rest()
 		}

@@ -64,6 +64,7 @@ type Registrar struct {
 	recheck  chan struct{} // has room for one: the brokers to probe may have changed
 	metrics  failOverMetrics
 	sessions *controller.Sessions
+	term     uint64 // in which the sessions began
 	// testimonies are forgotten with the sessions: witnesses say again what they have.
 	testimonies controller.Testimonies
 	statuses    controller.Statuses // likewise
@@ -165,9 +166,12 @@ func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 		r.sessions = nil
 		return 0, false
 	}
+	if img.ControllerTerm != r.term {
+		r.sessions, r.term = nil, img.ControllerTerm
+	}
 	due := r.owed(img)
 	for _, cmd := range due {
-		if _, err := r.options.Metadata.Propose(ctx, cmd); err != nil {
+		if _, err := r.options.Metadata.Propose(command.InTerm(ctx, r.term), cmd); err != nil {
 			r.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to commit a decision of the controller, retrying",
 				"command", cmd.Type().String(), "err", err)
 			return retryPause, true
@@ -333,7 +337,7 @@ func (r *Registrar) settle() []command.Command {
 // decide answers a broker on the present image and commits what follows.
 func (r *Registrar) decide(ctx context.Context, asked request) (any, error) {
 	img := r.options.Metadata.Image()
-	if img.Controller != r.options.NodeID || r.sessions == nil {
+	if img.Controller != r.options.NodeID || img.ControllerTerm != r.term || r.sessions == nil {
 		return nil, fmt.Errorf("node %d is not the leader of the metadata quorum: %w", r.options.NodeID, kafka.NotController)
 	}
 	r.updateSessions()
@@ -345,7 +349,7 @@ func (r *Registrar) decide(ctx context.Context, asked request) (any, error) {
 	if cmd == nil {
 		return nil, nil
 	}
-	return r.options.Metadata.Propose(ctx, cmd)
+	return r.options.Metadata.Propose(command.InTerm(ctx, r.term), cmd)
 }
 
 func (r *Registrar) ask(ctx context.Context, from kafka.BrokerID, decide func(*image.Image) (command.Command, error),

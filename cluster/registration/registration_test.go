@@ -34,6 +34,8 @@ type cluster struct {
 	memory *network.Memory
 	voters []quorum.Voter
 	nodes  map[kafka.BrokerID]*node
+	// metadata, if set, returns what a node's registrar has in place of its store.
+	metadata func(*node) Metadata
 }
 
 type node struct {
@@ -82,9 +84,13 @@ func (c *cluster) start(id kafka.BrokerID) *node {
 		}
 	}
 	n.store = must(metastore.Open(options))
+	var metadata Metadata = n.store
+	if c.metadata != nil {
+		metadata = c.metadata(n)
+	}
 	registrar := NewRegistrar(RegistrarOptions{
 		CarriedOut: func() uint64 { return n.member.CarriedOut() },
-		Logger:     logger, NodeID: id, Metadata: n.store, SessionTimeout: sessionTimeout,
+		Logger:     logger, NodeID: id, Metadata: metadata, SessionTimeout: sessionTimeout,
 		InternalTopics: []controller.InternalTopic{{Name: kafka.GroupMetadataTopic, ReplicationFactor: 3}},
 	})
 	n.member = NewMember(MemberOptions{

@@ -17,6 +17,7 @@ type Image struct {
 	Index          uint64 // of the last command in it
 	ClusterID      kafka.UUID
 	Controller     kafka.BrokerID // the broker that leads the metadata quorum, as far as this node knows
+	ControllerTerm uint64         // the term in which this node is the controller, or 0; see command.InTerm
 	Brokers        []*Broker      // by id
 	NextProducerID int64
 	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time

@@ -96,6 +96,10 @@ func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 		if len(ops) == 0 {
 			continue
 		}
+		ctx := ctx
+		if wanted[node] == nil && img.Controller == id {
+			ctx = command.InTerm(ctx, img.ControllerTerm)
+		}
 		_, err := m.Meta.Propose(ctx, command.AlterConfigs{Resource: command.ResourceBroker, Name: name, Ops: ops})
 		if err != nil {
 			if ctx.Err() == nil {

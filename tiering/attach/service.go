@@ -68,11 +68,12 @@ func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	running := map[kafka.UUID]context.CancelFunc{}
+	var term uint64 // in which they run
 	for {
 		img := s.options.Metadata.Image()
 		controls := img.Controller == s.options.NodeID
 		for cluster, cancel := range running {
-			if _, attached := img.Attachment(cluster); !attached || !controls {
+			if _, attached := img.Attachment(cluster); !attached || !controls || img.ControllerTerm != term {
 				cancel()
 				delete(running, cluster)
 				s.mu.Lock()
@@ -80,6 +81,8 @@ func (s *Service) Run(ctx context.Context) error {
 				s.mu.Unlock()
 			}
 		}
+		term = img.ControllerTerm
+		ctx := command.InTerm(ctx, term)
 		for _, a := range img.Attachments() {
 			if controls && running[a.Cluster] == nil {
 				ctx, cancel := context.WithCancel(ctx)

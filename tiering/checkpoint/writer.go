@@ -201,7 +201,7 @@ func (w *Writer) round(ctx context.Context) (err error) {
 	w.term = term
 	w.unheard = nil // it writes its journals into its own checkpoints
 	clear(w.reported)
-	return w.write(ctx)
+	return w.write(command.InTerm(ctx, term))
 }
 
 func (w *Writer) isShared(img *image.Image) bool {

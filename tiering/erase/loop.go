@@ -78,7 +78,11 @@ func (l *loop) run(ctx context.Context) {
 	var pending map[step]*attempts
 	for {
 		next, wait := map[step]*attempts{}, time.Hour
-		for _, e := range l.role.due(l.options.Metadata.Image()) {
+		ctx, img := ctx, l.options.Metadata.Image()
+		if _, controls := l.role.(controllerRole); controls {
+			ctx = command.InTerm(ctx, img.ControllerTerm)
+		}
+		for _, e := range l.role.due(img) {
 			if tried := l.attempt(ctx, e, pending[step{e.ID, e.Stage}]); tried != nil {
 				next[step{e.ID, e.Stage}] = tried
 			}

@@ -169,6 +169,7 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if c.term, err = c.reign(); err != nil {
 		return 0, err
 	}
+	ctx = command.InTerm(ctx, c.term)
 	now := c.options.Metadata.ElapsedMs()
 	if err := c.lapse(ctx, now); err != nil {
 		return 0, err

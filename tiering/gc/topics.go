@@ -44,9 +44,11 @@ const dropInterval = 30 * time.Second
 func (c *Collector) dropDuring(ctx context.Context, backoff time.Duration) (rest time.Duration) {
 	end := time.Now().Add(backoff)
 	for time.Until(end) > dropInterval && retry.Sleep(ctx, dropInterval) == nil {
-		if c.options.Metadata.Image().Controller != c.options.BrokerID {
+		img := c.options.Metadata.Image()
+		if img.Controller != c.options.BrokerID {
 			continue
 		}
+		ctx := command.InTerm(ctx, img.ControllerTerm)
 		if _, err := c.dropDue(ctx, rule{nowMs: c.options.Metadata.ElapsedMs()}); err != nil && ctx.Err() == nil {
 			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
 		}
