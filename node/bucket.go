@@ -31,6 +31,24 @@ func OpenBucket(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, 
 	return openBucket(ctx, parts, cfg, deps, objectstore.Dependencies{})
 }
 
+// OpenBucketForReading opens the object store without creating or writing anything.
+func OpenBucketForReading(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps Dependencies) (
+	objectstore.Bucket, error,
+) {
+	if deps.Bucket != nil {
+		return deps.Bucket, nil
+	}
+	deps = deps.withDefaults()
+	store, err := objectstore.OpenForReading(ctx, cfg.ObjectStore, objectstore.Dependencies{
+		Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, Rand: newRand(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("firn.object.store: %w", err)
+	}
+	parts.OnClose("the object store", store.Close)
+	return store, nil
+}
+
 // openedKey holds the digest of the URL that has passed the ownership check last. The URL itself may have a password.
 const openedKey = "opened"
 
@@ -55,11 +73,12 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		return nil, err
 	}
 	store, _ := bucket.(*objectstore.Store) // nil in tests
+	moved := opened != nil && !reopen && !b.Restoring
 	h.proof = newProof(b)
 	h.guard, err = owner.NewGuard(owner.Options{
 		Logger: b.Logger, Writer: WriterName(b.Config.NodeID), Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta,
 		Notes: notes, SyncNotes: b.State.Flush, Shared: h.proof.Shared, Interval: b.Config.Tier.CheckpointInterval,
-		Now: b.Now, Moved: opened != nil && !reopen && !b.Restoring,
+		Now: b.Now, Moved: moved,
 		Crashed: b.Crashed, LogEnd: func(tp kafka.TopicPartition) (int64, bool) { return flushedEnd(b, tp) },
 		Replaced: func() bool { return store != nil && store.Replaced() },
 		Lost: func() {
@@ -70,6 +89,10 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		Passed: func() error {
 			if b.Restoring { // the restore may name the store by another URL than the node does
 				return nil
+			}
+			if moved { // the ownership check samples only the newest objects of a copy
+				moved = false
+				h.verifySoon()
 			}
 			err := notes.Set([]byte(openedKey), digest[:])
 			if store != nil {
@@ -84,6 +107,13 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	h.bucket = h.guard.Bucket()
 	h.proof.Bucket = h.bucket
 	return bucket, checkAtStart(ctx, b, h.guard, store)
+}
+
+// verifySoon schedules a verification. A single node's first ownership check comes before its verifier exists.
+func (h *history) verifySoon() {
+	if h.unverified = true; h.verifier != nil {
+		h.verifier.Schedule()
+	}
 }
 
 func (h *history) disowned() bool { return h.guard.Stopped() != nil }

@@ -3,6 +3,7 @@ package node
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/erasure"
@@ -68,7 +69,10 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 			Tier: p.reports.tier, Pins: pins, CatchUp: b.Meta.CatchUp,
 		}).Routes(),
 		p.reports.pack.Routes(), p.reports.drop.Routes(), warehouseRoutes(b, h, deps),
-		restore.New(restore.Options{Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir}).Routes(),
+		restore.New(restore.Options{
+			Cluster: cluster, Nodes: p.reports.tier.Nodes, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir,
+			Directory: strings.HasPrefix(cfg.ObjectStore, "file:"),
+		}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)
 }

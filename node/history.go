@@ -40,6 +40,7 @@ type history struct {
 	attachments *attach.Service
 	configured  *attach.Configured
 	verifier    *verify.Verifier
+	unverified  bool              // see verifySoon
 	rewriter    *rewrite.Rewriter // shows the log cleaner the bucket
 	proof       *marker.Proof     // that the other nodes have the same bucket
 }
@@ -80,6 +81,9 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		ScrubInterval: tier.ScrubInterval, ScrubDepth: verify.Depth(tier.ScrubDepth),
 		BytesPerSecond: tier.VerifyBytesPerSecond, Heavy: b.Heavy, Compare: b.Meta.Compare,
 	})
+	if h.unverified || b.Restoring {
+		h.verifier.Schedule()
+	}
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,
 		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy, Packer: packer,

@@ -74,14 +74,15 @@ func (j *judge) uploads() {
 			"or accept the loss with `firn erase "+s.topics.first("TOPIC")+" --offsets FILE`, which turns them into a gap.")
 }
 
-// verification leaves out what a later and no less thorough one, on whichever node, has not found again.
+// Holds reports whether no node has made a later and no less thorough verification.
+func (v *Verified) Holds(reports []Report) bool {
+	return !slices.ContainsFunc(reports, func(other Report) bool {
+		return other.Verified.Whole && other.Verified.StartedAt > v.StartedAt && other.Verified.Depth >= v.Depth
+	})
+}
+
 func (j *judge) verification() {
-	holds := func(r *Report) bool {
-		return !slices.ContainsFunc(j.Reports, func(other Report) bool {
-			return other.Verified.Whole && other.Verified.StartedAt > r.Verified.StartedAt &&
-				other.Verified.Depth >= r.Verified.Depth
-		})
-	}
+	holds := func(r *Report) bool { return r.Verified.Holds(j.Reports) }
 	s := j.topicsWith(func(r *Report) []Trouble {
 		if len(r.Verified.Bad) == 0 || !holds(r) {
 			return nil

@@ -28,10 +28,13 @@ const keptFor = time.Minute
 // Options are what an API is made of.
 type Options struct {
 	Cluster survey.Cluster
+	Nodes   *survey.Nodes
 	Bucket  objectstore.Bucket
 	// Store is the URL of the bucket, which never has credentials; empty if it is not to be shown.
 	Store   string
 	DataDir string
+	// Directory says that the bucket is a directory of the node's file system.
+	Directory bool
 }
 
 // API serves view.PathRestore.
@@ -80,7 +83,9 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 		return shown, err
 	}
 	look := a.options.Cluster.Look()
-	shown = view.RestorePreview{Checkpoints: checkpointsOf(read), Impossible: read.impossible}
+	shown = view.RestorePreview{
+		Checkpoints: checkpointsOf(read), Impossible: read.impossible, Directory: a.options.Directory,
+	}
 	plan := &planning.Plan{}
 	if read.plan != nil {
 		plan, shown.Command = read.plan, a.command(look.Image, named)
@@ -94,8 +99,13 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 		return shown, err
 	}
 	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Bounds), counts)
+	var damaged map[string]int
+	shown.VerifiedAt, damaged = a.options.Nodes.LastVerification(r.Context())
 	for _, one := range rows {
-		shown.Lost += one.Lost
+		if one.Fate == "restored" {
+			one.Damaged = max(one.Damaged, damaged[one.Name]) // both may have found the newest objects
+		}
+		shown.Lost, shown.Damaged = shown.Lost+one.Lost, shown.Damaged+one.Damaged
 	}
 	fits := call.Search(r)
 	rows, shown.Page, err = call.Cut(r, "page", slices.DeleteFunc(rows, func(one *row) bool { return !fits(one.Name) }))

@@ -153,3 +153,28 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 	}
 	return bucket
 }
+
+// LastVerification returns when the last finished verification of all topics started, or -1. It also returns the number
+// of missing or corrupt objects of each topic, from the verifications that health counts.
+func (n *Nodes) LastVerification(ctx context.Context) (startedAt int64, damaged map[string]int) {
+	var reports []health.Report
+	for _, response := range n.CallAll(ctx, rpc.Health, nil) {
+		if result := HealthRPC.Decode(response); result.Err == nil {
+			reports = append(reports, result.Response)
+		}
+	}
+	startedAt, damaged = -1, map[string]int{}
+	for i := range reports {
+		verified := &reports[i].Verified
+		if !verified.Holds(reports) {
+			continue
+		}
+		if verified.Whole && verified.StartedAt > 0 {
+			startedAt = max(startedAt, verified.StartedAt)
+		}
+		for _, bad := range verified.Bad {
+			damaged[bad.Name] = max(damaged[bad.Name], bad.Count)
+		}
+	}
+	return startedAt, damaged
+}

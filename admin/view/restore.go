@@ -16,6 +16,11 @@ type RestorePreview struct {
 	GroupPage Page           `json:"group_page"`
 	Groups    []RestoreGroup `json:"groups"`
 	Silent    []int32        `json:"silent"` // brokers that did not respond: more may be lost
+	// When the last finished verification of all topics started; -1 if none is known. The preview itself reads only the
+	// newest objects.
+	VerifiedAt int64 `json:"verified_at"`
+	Damaged    int   `json:"damaged_objects"` // number of objects known to be missing or corrupt, over all pages
+	Directory  bool  `json:"directory"`       // the bucket is a directory, which may be lost with the node's disks
 }
 
 // RestoreCheckpoint is a checkpoint in the bucket.
@@ -37,7 +42,7 @@ type RestoreTopic struct {
 	Bytes    int64  `json:"bytes"`           // their total size
 	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks
 	LostFrom int64  `json:"lost_from"`       // timestamp of the oldest of them
-	Damaged  int    `json:"damaged_objects"` // number of objects that cannot be read
+	Damaged  int    `json:"damaged_objects"` // number of objects known to be missing or corrupt
 }
 
 // RestoreGroup is a group's committed offset before and after a restore.

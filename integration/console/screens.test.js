@@ -193,6 +193,7 @@ journey("history is sealed, priced, verified and pinned, and a restore is forese
   await link(page, "Restore").click();
   await sees(page, /^firn restore /);
   await sees(page, "restored empty: not tiered");
+  await sees(page, /^The bucket is a directory/);
 });
 
 async function packedShop() {

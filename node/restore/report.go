@@ -29,7 +29,7 @@ type RestoreReport struct {
 	ACLsLeftOut int `json:"acls_left_out,omitempty"` // of the old cluster, where topics are added to another
 
 	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if one of them has
-	// no records in the bucket, so that no time is certain.
+	// no records in the bucket or lacks objects, so that no time is certain. Only a dry run checks all objects.
 	CompleteUntil string         `json:"complete_until"`
 	GroupsRewound bool           `json:"groups_rewound"`
 	RewoundTo     string         `json:"rewound_to"` // time of the checkpoint with the offsets; "": the log starts
@@ -148,6 +148,9 @@ func newReport(from *plan.Plan) *RestoreReport {
 	}
 	for i := range from.Topics {
 		report.Topics = append(report.Topics, restoredTopic(&from.Topics[i]))
+		if slices.ContainsFunc(from.Topics[i].Partitions, func(p plan.Partition) bool { return p.Incomplete }) {
+			report.CompleteUntil = ""
+		}
 	}
 	for i := range from.Deleted {
 		report.DeletedTopics = append(report.DeletedTopics, restoredTopic(&from.Deleted[i].Topic))
@@ -196,6 +199,9 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 			CompleteUntil: timeText(p.CompleteUntil), Lost: lost, ReportedAt: timeText(p.LastReport().ReportedAt),
 			NextOffset: max(p.End, p.Ceiling),
 		})
+		if p.Incomplete {
+			restored.Partitions[i].CompleteUntil = ""
+		}
 	}
 	return restored
 }

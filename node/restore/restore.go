@@ -22,8 +22,10 @@ type RestoreOptions struct {
 	Cluster kafka.UUID
 	// Topics are those that come back, by name; none: the whole cluster.
 	Topics []string
-	// DryRun only tells what would come back.
+	// DryRun only tells what would come back. It compares all manifests with listings, and only reads from the bucket.
 	DryRun bool
+	// Progress, which may be nil, is called with the number of partitions that a dry run has checked.
+	Progress func(done, total int)
 	// TakeOver is a cluster that has taken over Cluster and has uploaded no segment: it is replaced.
 	TakeOver kafka.UUID
 	// RewindGroups moves committed offsets back to what they were at RewindTo or, if that is zero, at the time up to
@@ -55,7 +57,11 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	r.newIDs = map[kafka.TopicID]kafka.TopicID{}
 	parts := lifecycle.New(r.files.Logger)
 	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
-	if r.bucket, err = node.OpenBucket(ctx, parts, cfg, deps); err != nil {
+	open := node.OpenBucket
+	if options.DryRun {
+		open = node.OpenBucketForReading
+	}
+	if r.bucket, err = open(ctx, parts, cfg, deps); err != nil {
 		return nil, err
 	}
 	if err := r.lookAtTarget(); err != nil {
@@ -69,7 +75,11 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	if options.DryRun {
 		r.fitPlan(nil)
-	} else if err := r.carryOut(ctx); err != nil {
+		err = r.plan.CheckObjects(ctx, r.bucket, options.Progress)
+	} else {
+		err = r.carryOut(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	report = r.report()

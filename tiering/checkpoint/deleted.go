@@ -35,6 +35,19 @@ func (d *DeletedTopic) Alone(root Root) *Checkpoint {
 	return c
 }
 
+// WithDeleted returns a checkpoint that has both the topics and the deleted ones, for a reader of their manifests.
+// Deleted topics are named by their ids, because a name can be used again.
+func (c *Checkpoint) WithDeleted() *Checkpoint {
+	all := &Checkpoint{Root: c.Root, Topics: slices.Clone(c.Topics)}
+	for i := range c.Deleted {
+		topic := c.Deleted[i].Topic
+		topic.Name = "deleted:" + topic.ID.String()
+		all.Topics = append(all.Topics, topic)
+	}
+	all.index()
+	return all
+}
+
 func shardOfDeletion(id kafka.TopicID) shardID {
 	return shardID{shardOfDeleted, hash(id[:]) % deletedShards}
 }

@@ -197,7 +197,7 @@ func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPa
 ) {
 	for _, item := range slices.Backward(to.Items) {
 		entries, err := p.entries(ctx, tp, item)
-		if manifest.IsCorrupt(err) {
+		if manifest.IsDamaged(err) {
 			to.Damaged = append(to.Damaged, err.Error())
 			continue
 		}

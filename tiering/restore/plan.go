@@ -85,6 +85,8 @@ type Partition struct {
 	Producers     []byte         // Kafka's .snapshot file, as of End; nil if there are none
 	Damaged       []string       // objects that cannot be read
 	Lost          []segment.Lost // offsets that were corrupt before their upload
+	// Incomplete says that CheckObjects has found unreadable records between Start and End.
+	Incomplete bool
 	// SharedProducerIDs says that the newest segment has producers that WithoutSharedIDs removes.
 	SharedProducerIDs bool
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. It is 0 if there is no such time.

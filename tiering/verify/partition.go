@@ -58,11 +58,12 @@ const windowItems = 1000
 // results from beyond the place at which a restart resumes.
 type partition struct {
 	*Verifier
-	tp     kafka.TopicIDPartition
-	topic  *image.Topic
-	depth  Depth
-	offset int64 // where the next window starts
-	done   bool
+	tp      kafka.TopicIDPartition
+	topic   *image.Topic
+	depth   Depth
+	initial bool  // as in Progress
+	offset  int64 // where the next window starts
+	done    bool
 
 	hasTurn  bool
 	objects  int64     // that were verified before its turn
@@ -289,7 +290,7 @@ func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, err
 // confirmUnknown asks who may know an object that a listing has and the manifest had not. Reservations are read before
 // the manifest, as that is the way an upload goes.
 func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) error {
-	if len(keys) == 0 {
+	if len(keys) == 0 || p.initial {
 		return nil
 	}
 	keys, err := p.unreferenced(ctx, keys)

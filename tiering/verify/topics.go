@@ -19,8 +19,10 @@ const (
 // verify continues the verification in progress until it is done. It verifies the first windows of several partitions
 // at a time. Then each partition in its turn publishes the results, and verifies its other windows.
 func (v *Verifier) verify(ctx context.Context) error {
-	if err := v.compareMetadata(ctx); err != nil {
-		return err
+	if !v.Progress().Initial {
+		if err := v.compareMetadata(ctx); err != nil {
+			return err
+		}
 	}
 	at := v.Progress()
 	all := v.partitions(at.Request)
@@ -30,7 +32,7 @@ func (v *Verifier) verify(ctx context.Context) error {
 	todo := func(yield func(*partition, error) bool) {
 		for _, tp := range all[done:] {
 			topic, found := v.options.Metadata.Image().TopicByID(tp.ID)
-			p := &partition{Verifier: v, tp: tp, topic: topic, depth: at.Depth, done: !found}
+			p := &partition{Verifier: v, tp: tp, topic: topic, depth: at.Depth, initial: at.Initial, done: !found}
 			if tp == cursor {
 				p.offset = at.Offset
 			}

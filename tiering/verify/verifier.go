@@ -113,6 +113,7 @@ const maxFindings = 1000
 type Progress struct {
 	Request
 	Scrub      bool // nobody has asked for it: it is done once in a while
+	Initial    bool `json:",omitempty"` // a scrub from Schedule
 	Running    bool
 	Partitions int // to verify
 	Verified   int // of them
@@ -159,10 +160,24 @@ type flow struct{}
 
 // New makes a Verifier.
 func New(options Options) *Verifier {
-	return &Verifier{
+	v := &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
 		budget: limit.NewBytes(float64(options.BytesPerSecond)), codec: segment.NewCodec(options.Heavy),
 		memory: semaphore.NewWeighted(readsBytes), garbage: limit.NewGate(1),
+	}
+	v.load()
+	return v
+}
+
+// Schedule starts a scrub of a store that this node has not used before, unless a requested verification is at work.
+// It outlasts a restart, and runs whether or not the node is the controller. It looks only for the objects that the
+// manifests name: a restore leaves unknown ones behind, and other nodes may not have joined yet.
+func (v *Verifier) Schedule() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.stop == nil || v.progress.Scrub {
+		v.begin(Progress{Request: Request{Depth: Listing}, Scrub: true, Initial: true})
+		v.save()
 	}
 }
 
@@ -236,7 +251,6 @@ const retryAfter = 30 * time.Second
 // Run verifies until ctx ends. A verification that a stop has interrupted goes on where it was.
 func (v *Verifier) Run(ctx context.Context) {
 	ctx = objectstore.WithFlow(ctx, flow{})
-	v.load()
 	for ctx.Err() == nil {
 		wait := v.step(ctx)
 		timer := time.NewTimer(wait)
@@ -254,7 +268,7 @@ func (v *Verifier) Run(ctx context.Context) {
 func (v *Verifier) step(ctx context.Context) time.Duration {
 	isController := v.options.Metadata.Image().Controller == v.options.BrokerID
 	v.mu.Lock()
-	if !isController && (!v.progress.Running || v.progress.Scrub) {
+	if !isController && (!v.progress.Running || v.progress.Scrub && !v.progress.Initial) {
 		v.mu.Unlock()
 		return retryAfter
 	}

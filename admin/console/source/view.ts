@@ -784,6 +784,9 @@ export type RestorePreview = {
   group_page: Page;
   groups: RestoreGroup[];
   silent: number[];
+  verified_at: number;
+  damaged_objects: number;
+  directory: boolean;
 };
 
 export type RestoreCheckpoint = {

@@ -57,7 +57,7 @@ func RestoreCommand() *cobra.Command {
 		"`ID` of the lost cluster, as in the bucket's keys (default the only one that no other cluster has taken over)")
 	cmd.Flags().StringArrayVar(&flags.topics, "topic", nil, "restore only the topic `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false,
-		"show the topics and offsets that would be restored, without changing anything")
+		"show what would be restored and check that all its objects exist, without changing anything")
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
@@ -72,7 +72,14 @@ func RestoreCommand() *cobra.Command {
 			return nil, err
 		}
 		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelWarn)
+		progress := cli.NewProgress(cmd.ErrOrStderr(), time.Now())
+		options.Progress = func(done, total int) {
+			progress.Tick(time.Now(), func(time.Duration) string {
+				return fmt.Sprintf("checked the objects of %d of %s", done, cli.Counted(total, "partition"))
+			})
+		}
 		report, err := firn.Restore(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
+		progress.End()
 		result := (*restoreResult)(report)
 		if err == nil && !flags.damaged {
 			err = result.damage()
@@ -92,7 +99,7 @@ func (r *restoreResult) damage() error {
 	if count == 0 {
 		return nil
 	}
-	return cli.Partial(fmt.Errorf("skipped %s in the bucket: see the report", cli.Counted(count, "unreadable object")))
+	return cli.Partial(fmt.Errorf("found %s in the bucket: see the report", cli.Counted(count, "unreadable object")))
 }
 
 func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOptions, error) {

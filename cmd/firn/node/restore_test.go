@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 
@@ -39,7 +40,8 @@ local   0          not in the bucket  0            0         0 B      0         
 Topic old with id cc (7 B) stays deleted; ` + "`firn undo topic`" + ` brings it back.
 events-0: y is damaged.
 
-There is no time up to which every partition is known to be complete: some have no records in the bucket.
+Some partitions lack records, because objects are missing or corrupt.
+Older objects were not checked. The node verifies them when it starts: see ` + "`firn tier verify --status`" + `.
 Partitions end at different times, so a transaction may be restored partially.
 
 2 committed offsets of 1 group.
@@ -84,10 +86,12 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 		return restoreResult{Limits: []firn.RestoreLimit{l}}
 	}
 	for want, report := range map[string]restoreResult{
-		"wide   all 600    6000 in all  1000010 to 1000609":     {Topics: []firn.RestoredTopic{wide}},
-		"wide   599        10–609        599    1000609":        {Topics: []firn.RestoredTopic{wide}},
-		"add --rewind-groups complete.":                         {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true},
-		"WARNING: below feature level 9, new records get":       {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
+		"wide   all 600    6000 in all  1000010 to 1000609": {Topics: []firn.RestoredTopic{wide}},
+		"wide   599        10–609        599    1000609":    {Topics: []firn.RestoredTopic{wide}},
+		"add --rewind-groups complete.":                     {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true},
+		"WARNING: below feature level 9, new records get":   {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
+		"There is no time up to which every partition":      {},
+		"a-0: 90 more":                                          {Topics: []firn.RestoredTopic{{Name: "a", Partitions: []firn.RestoredPartition{{Damaged: make([]string, 100)}}}}},
 		"WARNING: groups may be ahead":                          {Offsets: 1},
 		"stop the old producers of: a.":                         {Topics: []firn.RestoredTopic{{Name: "a", MayForgetProducers: true}, {Name: "b"}}},
 		"Added 0 topics to cluster bb":                          {AddedToNode: true, Cluster: "bb"},
@@ -131,5 +135,16 @@ func TestARestoreThatSkipsUnreadableObjectsIsPartial(t *testing.T) {
 	}
 	if err := new(restoreResult).damage(); err != nil {
 		t.Errorf("nothing is damaged: %v", err)
+	}
+}
+
+func TestDryRunDoesNotCreateAMistypedBucket(t *testing.T) {
+	dir := t.TempDir()
+	cmd := RestoreCommand()
+	cmd.SetArgs([]string{"--dry-run", "--store", "file://" + dir + "/mistyped", "--data-dir", dir + "/data"})
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	err := cmd.ExecuteContext(t.Context())
+	if created, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), "mistyped") || len(created) > 0 {
+		t.Errorf("created %v, error: %v", created, err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -153,22 +152,42 @@ func (r *restoreResult) writeDeleted(w io.Writer) {
 	}
 }
 
+// maxDamageLines is the most unreadable objects of a partition that the text names.
+const maxDamageLines = 10
+
 func (r *restoreResult) writeDamage(w io.Writer) {
 	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
 		for _, p := range topic.Partitions {
-			if len(p.Damaged) > 0 {
-				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, strings.Join(p.Damaged, "; "))
+			for _, damaged := range p.Damaged[:min(len(p.Damaged), maxDamageLines)] {
+				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, damaged)
+			}
+			if more := len(p.Damaged) - maxDamageLines; more > 0 {
+				fmt.Fprintf(w, "%s-%d: %d more, which `-f json` lists.\n", topic.Name, p.Partition, more)
 			}
 		}
 	}
 }
 
 func (r *restoreResult) writeCompleteness(w io.Writer) {
-	if r.CompleteUntil == "" {
+	damaged := slices.ContainsFunc(r.Topics, func(topic firn.RestoredTopic) bool {
+		return slices.ContainsFunc(topic.Partitions, func(p firn.RestoredPartition) bool { return len(p.Damaged) > 0 })
+	})
+	switch {
+	case damaged:
+		fmt.Fprintln(w, "\nSome partitions lack records, because objects are missing or corrupt.")
+	case r.CompleteUntil == "":
 		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
 			"in the bucket.")
-	} else {
+	case r.DryRun:
 		fmt.Fprintf(w, "\nEvery tiered partition is complete until %s.\n", r.CompleteUntil)
+	default:
+		fmt.Fprintf(w, "\nIf its older objects are intact, every tiered partition is complete until %s.\n", r.CompleteUntil)
+	}
+	if r.DryRun {
+		fmt.Fprintln(w, "The names and sizes of all objects were checked, but not their contents.")
+	} else {
+		fmt.Fprintln(w, "Older objects were not checked. The node verifies them when it starts: see `firn tier verify "+
+			"--status`.")
 	}
 	fmt.Fprintln(w, "Partitions end at different times, so a transaction may be restored partially.")
 }

@@ -40,17 +40,34 @@ export function Restore() {
   );
 }
 
+function verdict(preview: view.RestorePreview): [Tone, string] {
+  if (preview.damaged_objects > 0) {
+    return ["bad", `Records would be lost with ${counted(preview.damaged_objects, "missing or corrupt object")}.`];
+  }
+  if (Number(preview.lost) > 0) {
+    return ["warning", `Up to ${counted(preview.lost, "record")} would be lost, because they are only on local disks.`];
+  }
+  if (preview.directory || preview.verified_at < 0) return ["warning", "All records have been uploaded."];
+  return ["good", "All records would be restored."];
+}
+
 function Outcome({ preview }: { preview: view.RestorePreview }) {
-  const lost = Number(preview.lost) > 0;
+  const [tone, text] = verdict(preview);
   const fate = ({ fate }: view.RestoreTopic) => <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
   return (
     <>
-      <div class={`card health ${lost ? "warning" : "good"}`}>
-        <p class="verdict">
-          {lost
-            ? `Up to ${counted(preview.lost, "record")} would be lost, because they are only on local disks.`
-            : "All records would be restored."}
-        </p>
+      <div class={`card health ${tone}`}>
+        <p class="verdict">{text}</p>
+        {preview.directory && <p>The bucket is a directory. If its disk is lost too, nothing can be restored.</p>}
+        {preview.verified_at < 0 ? (
+          <p>
+            <Prose text="Older objects are not verified. Run `firn tier verify` to check that they still exist." />
+          </p>
+        ) : (
+          <p>
+            The objects in the bucket were last verified at <Time at={preview.verified_at} precision="minute" />.
+          </p>
+        )}
         <p>To restore, run this on a machine with an empty data directory, while this cluster is not running:</p>
         <Command text={preview.command} />
       </div>
@@ -68,7 +85,7 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
               cell: (t) => (
                 <>
                   {fate(t)}{" "}
-                  {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "corrupt object")}</Badge>}
+                  {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "damaged object")}</Badge>}
                 </>
               ),
             },

@@ -1,0 +1,234 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// checkWindow is how many segments of a partition are compared with a listing at a time. With the key that ends
+	// the listing, they fit into one response of a store.
+	checkWindow = 990
+	// maxChecks bounds how often a partition is checked because a running cluster has replaced some of its objects.
+	maxChecks = 3
+)
+
+// defect is an object of a manifest that the bucket does not have as it was written.
+type defect struct {
+	key    segment.Key
+	reason string
+}
+
+// checked is a partition during CheckObjects.
+type checked struct {
+	*Partition
+	tp      kafka.TopicIDPartition
+	topic   string
+	defects []defect
+}
+
+// CheckObjects compares all manifests of the plan with listings, and adds what is missing or has the wrong size to the
+// partitions' Damaged. It only reads, and the cluster may be running: an object counts only if the newest checkpoint
+// still names it afterwards. progress, which may be nil, is called after each partition.
+func (p *Plan) CheckObjects(ctx context.Context, bucket objectstore.Bucket, progress func(done, total int)) error {
+	ctx = objectstore.WithFlow(ctx, planning{})
+	var all []*checked
+	for topic := range p.allTopics() {
+		for i := range topic.Partitions {
+			if tp := (kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}); topic.Partitions[i].Tiered {
+				all = append(all, &checked{Partition: &topic.Partitions[i], tp: tp, topic: topic.Name})
+			}
+		}
+	}
+	c, todo := &objectChecker{bucket: bucket, cluster: p.Cluster}, all
+	err := c.readNewest(ctx)
+	for pass := 0; err == nil && len(todo) > 0 && pass < maxChecks; pass++ {
+		todo, err = c.pass(ctx, todo, progress)
+		progress = nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, one := range all {
+		one.noteDefects()
+	}
+	return nil
+}
+
+func (c *checked) noteDefects() {
+	known := strings.Join(c.Damaged, "\n") // the plan has read the newest objects
+	for _, d := range c.defects {
+		if c.Incomplete = true; !strings.Contains(known, d.key.String()) {
+			c.Damaged = append(c.Damaged,
+				fmt.Sprintf("%s (offsets %d–%d) %s", d.key, d.key.BaseOffset, d.key.EndOffset, d.reason))
+		}
+	}
+}
+
+type objectChecker struct {
+	bucket    objectstore.Bucket
+	cluster   kafka.UUID
+	source    *checkpoint.Checkpoint
+	manifests *manifest.Manifests // of source
+}
+
+func (c *objectChecker) readNewest(ctx context.Context) error {
+	read, err := checkpoint.Read(ctx, c.bucket, c.cluster)
+	if err != nil {
+		return err
+	}
+	c.source = read.WithDeleted()
+	c.manifests = manifest.New(manifest.Options{
+		Source: c.source, Bucket: c.bucket, ClusterID: c.cluster, CacheBytes: cacheBytes,
+	})
+	return nil
+}
+
+// pass checks some partitions, and returns those that had a defect which a newer checkpoint no longer names.
+func (c *objectChecker) pass(ctx context.Context, todo []*checked, progress func(done, total int)) (
+	changed []*checked, err error,
+) {
+	var suspects []*checked
+	done, window := 0, limit.Window[*checked]{Items: objectstore.MaxRequests}
+	for one, err := range limit.Ordered(ctx, window, limit.Each(todo), c.check) {
+		if err != nil {
+			return nil, fmt.Errorf("check partition %d of topic %s: %w", todo[done].tp.Partition, todo[done].topic, err)
+		}
+		if len(one.defects) > 0 {
+			suspects = append(suspects, one)
+		}
+		if done++; progress != nil {
+			progress(done, len(todo))
+		}
+	}
+	if len(suspects) == 0 {
+		return nil, ctx.Err()
+	}
+	before := c.source.Root.ID
+	if err := c.readNewest(ctx); err != nil || c.source.Root.ID == before {
+		return nil, err
+	}
+	for _, one := range suspects {
+		found := len(one.defects)
+		if one.defects, err = c.stillNamed(ctx, one); err != nil {
+			return nil, err
+		}
+		if len(one.defects) < found {
+			changed = append(changed, one)
+		}
+	}
+	return changed, nil
+}
+
+// start returns where a partition's log starts in the checkpoint, and false if it has no remote segments there.
+func (c *objectChecker) start(tp kafka.TopicIDPartition) (int64, bool) {
+	if partition, found := c.source.Image().PartitionByID(tp); found && partition.Tier != nil {
+		return partition.Tier.Start, true
+	}
+	return 0, false
+}
+
+func (c *objectChecker) stillNamed(ctx context.Context, one *checked) (named []defect, err error) {
+	start, tiered := c.start(one.tp)
+	for _, d := range one.defects {
+		if !tiered || d.key.EndOffset <= start {
+			continue
+		}
+		has, err := c.manifests.Has(ctx, d.key)
+		switch {
+		case has || errors.Is(err, objectstore.ErrArchived):
+			named = append(named, d)
+		case err != nil:
+			return nil, err
+		}
+	}
+	return named, nil
+}
+
+// wanted is a segment of a manifest.
+type wanted struct {
+	key   segment.Key
+	bytes int64
+}
+
+func (c *objectChecker) check(ctx context.Context, one *checked) (*checked, error) {
+	one.defects = nil
+	start, tiered := c.start(one.tp)
+	if !tiered {
+		return one, nil
+	}
+	tree, err := c.manifests.Get(ctx, one.tp)
+	if err != nil {
+		return nil, err
+	}
+	var window []wanted
+	for item, err := range tree.Scan(ctx, max(start, one.Start), tree.End) {
+		switch entry, isSegment := item.(command.SegmentEntry); {
+		case manifest.IsDamaged(err) || errors.Is(err, objectstore.ErrArchived):
+			one.defects = append(one.defects, defect{tree.Key(item), "is a part of the manifest that cannot be read"})
+		case err != nil:
+			return nil, err
+		case isSegment:
+			window = append(window, wanted{tree.Key(entry), entry.ObjectBytes})
+		}
+		if len(window) == checkWindow {
+			if err := c.compare(ctx, one, window); err != nil {
+				return nil, err
+			}
+			window = window[:0]
+		}
+	}
+	return one, c.compare(ctx, one, window)
+}
+
+// compare looks for consecutive segments, under the prefix of each cluster that has written one of them.
+func (c *objectChecker) compare(ctx context.Context, one *checked, window []wanted) error {
+	sizes := map[segment.Key]int64{}
+	var listed []kafka.UUID
+	for _, w := range window {
+		if !slices.Contains(listed, w.key.ClusterID) {
+			listed = append(listed, w.key.ClusterID)
+			if err := c.list(ctx, w.key, window[len(window)-1].key.BaseOffset, sizes); err != nil {
+				return err
+			}
+		}
+		if sizes[w.key] == w.bytes {
+			continue
+		}
+		switch object, err := c.bucket.Stat(ctx, w.key.String()); { // the listing may be stale
+		case errors.Is(err, objectstore.ErrNotFound):
+			one.defects = append(one.defects, defect{w.key, "is missing"})
+		case err != nil:
+			return err
+		case object.Size != w.bytes:
+			one.defects = append(one.defects, defect{w.key, fmt.Sprintf("has %d bytes instead of %d", object.Size, w.bytes)})
+		}
+	}
+	return nil
+}
+
+// list adds the sizes of the segments in a key's folder, from that key to the base offset last.
+func (c *objectChecker) list(ctx context.Context, first segment.Key, last int64, sizes map[segment.Key]int64) error {
+	folder := segment.Folder(first.ClusterID, first.Partition, segment.KindSegment)
+	return c.bucket.List(ctx, folder, segment.StartAfterIn(folder, first.BaseOffset),
+		func(object objectstore.ObjectInfo) error {
+			if key, err := segment.ParseKey(object.Key); err == nil && key.BaseOffset > last {
+				return fs.SkipAll
+			} else if err == nil {
+				sizes[key] = object.Size
+			}
+			return nil
+		})
+}
