@@ -283,7 +283,7 @@ var imports = []importRow{
 	{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
-			"tiering/checkpoint tiering/marker tiering/objectstore tiering/owner tiering/restore",
+			"node/channel tiering/checkpoint tiering/marker tiering/objectstore tiering/owner tiering/restore",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{

@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const flushByGroup = "firn.log.flush.policy=group"
@@ -211,7 +210,7 @@ func TestACorruptLogIsDeletedIfTheLeaderHasAllItsRecords(t *testing.T) {
 
 func TestAnUncleanElectionAfterAPowerLossAvoidsACorruptReplica(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level9, 1, 2, 3)
+		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(5 * time.Second)

@@ -45,7 +45,7 @@ func giveOtherMetadata(c *testbed.Cluster, id int) {
 
 func TestTheWeeklyVerificationFindsANodeWithOtherMetadataUntilItIsReplaced(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{"firn.tier.scrub.interval.ms=120000"}, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level9, 1, 2, 3)
+		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
 		createReplicated(c, "t", 1)
 		c.CreateOn([]int{3}, "single", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("single", 0, 0, 100)
@@ -73,7 +73,7 @@ func TestTheWeeklyVerificationFindsANodeWithOtherMetadataUntilItIsReplaced(t *te
 
 func TestNodesHaveTheSameMetadataAfterAQuorumRecoveryAndARestore(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level9, 1, 2, 3)
+		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
 		c.ProduceBatches("t", 0, 0, 200)
 		c.Sleep(3 * time.Minute)
@@ -96,7 +96,7 @@ func TestNodesHaveTheSameMetadataAfterAQuorumRecoveryAndARestore(t *testing.T) {
 
 func TestADifferenceOutlastsComparisonsWithoutItsNode(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level9, 1, 2, 3)
+		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
 		c.Stop(3)
 		giveOtherMetadata(c, 3)
 		c.Begin(3)

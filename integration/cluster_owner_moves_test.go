@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/node/transfer"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -214,7 +213,7 @@ func TestALostCheckpointAfterAnInterruptedRestoreIsWrittenAgain(t *testing.T) {
 }
 
 func TestAnAdoptionSurvivesALostResponse(t *testing.T) {
-	withOwner(t, command.Level9, func(c *testbed.Cluster) {
+	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 		c.Stop(4)
 		testbed.Must(t, c.Bucket.Delete(c.Ctx(), c.Objects("")...))
 		c.Adopt(4, restore.AdoptOptions{Execute: true})
@@ -233,7 +232,7 @@ func TestAnAdoptionSurvivesALostResponse(t *testing.T) {
 }
 
 func TestACompleteCopyOfAnAdoptedStoreIsAccepted(t *testing.T) {
-	withOwner(t, command.Level9, func(c *testbed.Cluster) {
+	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 		c.Stop(4)
 		testbed.Must(t, c.Bucket.Delete(c.Ctx(), c.Objects("")...))
 		c.Adopt(4, restore.AdoptOptions{Execute: true})
@@ -310,7 +309,7 @@ func TestARecoveryWithTieredStorageSwitchedOff(t *testing.T) {
 }
 
 func TestASlowUploadEndsWhenTheClusterIsTakenOver(t *testing.T) {
-	withOwner(t, command.Level9, func(c *testbed.Cluster) {
+	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 		slow := objectstore.Rule{When: testbed.SegmentPuts(), Then: objectstore.Over(objectstore.NewLink(1))}
 		c.Members[4].Bucket.SetRules(slow)
 		write(c, "b=2")

@@ -152,7 +152,7 @@ func TestAnOldDiskSnapshotDoesNotStartHoweverOftenItIsTried(t *testing.T) {
 }
 
 func TestAnOldDiskSnapshotThatStartsDuringAnOutageStopsWhenTheBucketReturns(t *testing.T) {
-	withOwner(t, command.Level9, func(c *testbed.Cluster) {
+	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 		outdatedDisks(c)
 		unchanged := expectUnchanged(c)
 		c.BreakBucket(new(objectstore.Refuse()))
@@ -287,7 +287,7 @@ func TestAQuorumRecoveryRejectsAWrongStore(t *testing.T) {
 func takeOverNode4(c *testbed.Cluster) {
 	c.Helper()
 	c.Voters = []int{5}
-	c.Restore(5, firn.RestoreOptions{})
+	c.Restore(5, firn.RestoreOptions{Force: true})
 	c.Begin(5)
 }
 
@@ -382,7 +382,7 @@ func TestASnapshotThatLacksOnlyAnUploadDoesNotStart(t *testing.T) {
 }
 
 func TestAnAdoptionListsOffsetsThatTheOtherRunHasFilledDifferently(t *testing.T) {
-	withOwner(t, command.Level9, func(c *testbed.Cluster) {
+	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 		snapshot := c.Members[4].Disks.Clone(machine.LoseNothing, c.Random)
 		upload(c, "b=2")
 		c.Sleep(2 * time.Minute)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // Like a process that was paused, the controller has not noticed yet that it has lost its majority.
@@ -21,7 +20,7 @@ func TestAnIsolatedControllerDoesNotDecideHTTPRequestsFromItsImage(t *testing.T)
 		view.PathHistory + "/t/seal":                               http.MethodPost,
 		view.PathAttachments + "/0123456789abcdef0123456789abcdef": http.MethodDelete,
 	} {
-		inSickCluster(t, command.Level9, func(c *testbed.Cluster) {
+		inSickCluster(t, testbed.NewestLevel, func(c *testbed.Cluster) {
 			former := c.Controller()
 			c.Cut(former)
 			if status, body := c.HTTP(former, method, path, "{}"); status < http.StatusInternalServerError {
@@ -36,7 +35,7 @@ func TestAnIsolatedRegistryLeaderDoesNotAcknowledgeADeletedSchema(t *testing.T) 
 	t.Skip("open defect: a repeated registration does not ask the controller, so that producers start without one")
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.ServeRegistry(1, 2, 3)
-		c.BeginAt(command.Level9, 1, 2, 3)
+		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
 		c.RegistersAs(1, "s", 1)
 		c.AwaitInSync("_schemas")
 		former := int(c.Operator(1).Describe("_schemas").Partitions[0].Leader)

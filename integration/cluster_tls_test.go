@@ -82,8 +82,11 @@ func TestNodesReplicateFailOverAndRestoreWithEachProtocol(t *testing.T) {
 				expectSameLogs(g.Cluster, "tiered", 1)
 
 				g.Sleep(15 * time.Second) // all of it is in the bucket
-				g.Crash(machine.LoseAllUnsynced, 1, 2, 3)
-				g.Wipe(1, 2, 3)
+				g.Crash(machine.LoseAllUnsynced, 1, 2)
+				g.Wipe(1, 2)
+				g.RejectsRestore(1, firn.RestoreOptions{}, "broker 3 responds")
+				g.Crash(machine.LoseAllUnsynced, 3)
+				g.Wipe(3)
 				g.Restore(1, firn.RestoreOptions{})
 				g.Begin(1, 2, 3)
 				g.AwaitInSync("tiered")

@@ -106,6 +106,9 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	}
 	h.bucket = h.guard.Bucket()
 	h.proof.Bucket = h.bucket
+	if err := h.recordFirstStart(ctx, b, bucket); err != nil {
+		return nil, err
+	}
 	return bucket, checkAtStart(ctx, b, h.guard, store)
 }
 

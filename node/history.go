@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"net"
+	"os"
 	"path"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
@@ -43,6 +46,7 @@ type history struct {
 	unverified  bool              // see verifySoon
 	rewriter    *rewrite.Rewriter // shows the log cleaner the bucket
 	proof       *marker.Proof     // that the other nodes have the same bucket
+	serving     atomic.Bool       // the node has registered its real listeners
 }
 
 // openHistory opens the bucket and makes the parts, which run once there are partitions.
@@ -59,7 +63,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		SavedOffsets: b.Meta.SavedOffsets,
 		Level:        func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
 		Internal:     kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
-		Now: b.Now, Static: brokerSettings(&b.Config),
+		Now: b.Now, Static: brokerSettings(&b.Config), Hosts: listenerHosts(b), Serving: h.serving.Load,
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
 	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
@@ -100,6 +104,22 @@ func brokerSettings(cfg *config.Config) settings.BrokerLookup {
 		return nil
 	}
 	return cfg.Settings.Lookup
+}
+
+// listenerHosts returns where a listener that is not advertised can be reached.
+func listenerHosts(b *base.Base) func(listener string) []string {
+	return func(name string) []string {
+		for _, listener := range b.Config.Listeners {
+			host, _, _ := net.SplitHostPort(listener.Address)
+			if listener.Name == name && host != "" && !net.ParseIP(host).IsUnspecified() {
+				return []string{host}
+			}
+		}
+		if machine, err := os.Hostname(); err == nil {
+			return []string{machine, "localhost"} // the name may not resolve
+		}
+		return []string{"localhost"}
+	}
 }
 
 // rewriteDir returns the directory for temporary segments. The rewriter empties it at startup.

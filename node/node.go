@@ -178,6 +178,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if err := n.front.open(ctx, n.parts); err != nil {
 		return err
 	}
+	n.history.serving.Store(!options.Restoring)
 	n.base.RunBallast(n.parts)
 	if n.base.Disks != nil {
 		n.parts.Run("self-check", n.partitions.monitor.Run)

@@ -12,7 +12,8 @@ func (j *judge) ownership() {
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Superseded }); first != nil {
 		j.find("bucket_taken_over", view.Critical, s,
 			"Another cluster was restored from this cluster's prefix in the bucket"+because(first.Bucket.Evidence)+effect,
-			"Stop this cluster and use the other one. `firn consume` copies records that only this cluster has.")
+			"Stop this cluster and use the other one. `firn consume` copies records that only this cluster has. "+
+				"If the other one has never started, `firn tier adopt --take-back SUCCESSOR` undoes the restore.")
 	}
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Bucket.Wrong }); first != nil {
 		j.find("bucket_wrong", view.Critical, s,

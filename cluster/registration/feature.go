@@ -6,7 +6,7 @@ const (
 	// Feature says in which versions a cluster writes what it stores.
 	Feature = command.Feature
 	// NewestLevel is the highest level that this program offers.
-	NewestLevel = command.Level9
+	NewestLevel = command.Level10
 )
 
 // Features are the features that this program knows.

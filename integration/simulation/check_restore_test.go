@@ -190,7 +190,7 @@ func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.No
 		Logger: slog.New(slog.NewTextHandler(restoredLog{a.trace}, nil)), FS: disks.Files, PebbleFS: disks.Metadata(),
 		Bucket: b.bucket, Network: a.network.Host("restored"),
 	}
-	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind}
+	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind, Force: true} // the bucket is a copy
 	report, err := firn.Restore(a.ended, config, dependencies, options)
 	a.must("restore the cluster", err)
 	if len(report.Damaged)+len(report.NotCommitted) > 0 {

@@ -35,6 +35,7 @@ func testUpgradeAndRestore(t *testing.T, r *rolling) {
 	r.closeMember()
 	acknowledged, _ := r.progress()
 
+	f.expectRestoreRefused()
 	f.loseAndRestore()
 	u := connect(t, f.address(1))
 	defer u.client.Close()
@@ -64,6 +65,15 @@ func testUpgradeAndRestore(t *testing.T, r *rolling) {
 		}
 	}
 	f.expectHealth(u, 1, "")
+}
+
+// expectRestoreRefused checks that the checkpoints have the addresses of brokers that registered at a lower level.
+func (f *fleet) expectRestoreRefused() {
+	f.t.Helper()
+	drill := exec.CommandContext(f.t.Context(), f.today, "restore", "--store", "file://"+f.bucket(), "--data-dir", f.t.TempDir())
+	if output, err := drill.CombinedOutput(); err == nil || !strings.Contains(string(output), "is still running") {
+		f.t.Fatalf("a restore beside the running cluster: %v\n%s", err, output)
+	}
 }
 
 // loseAndRestore kills all nodes, deletes their directories, and restores the cluster from its bucket.

@@ -31,6 +31,8 @@ const (
 	Level8 = 8
 	// Level9 has the formats and RPCs of the fixes that SafetyFixes lists for it.
 	Level9 = 9
+	// Level10 has the formats of the fixes that SafetyFixes lists for it. It is not released yet.
+	Level10 = 10
 )
 
 // RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.

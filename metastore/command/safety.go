@@ -26,5 +26,6 @@ func SafetyFixes() []SafetyFix {
 		{Level9, "after a restore, a lossy undo or a quorum recovery, new records get the offsets of lost ones, and a " +
 			"restore cannot list what it has lost"},
 		{Level9, "a restore does not know the retention settings in the configuration files of the lost nodes"},
+		{Level10, "a restore takes the bucket even from a running cluster, and cannot be undone"},
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -14,6 +15,7 @@ import (
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/owner"
@@ -23,6 +25,9 @@ import (
 type AdoptOptions struct {
 	// Execute records the adoption. Without it, nothing is changed.
 	Execute bool
+	// TakeBack is a cluster that a restore has created, and that has never started. That restore is undone, which needs
+	// only the store: nodes may be running.
+	TakeBack kafka.UUID
 }
 
 // AdoptReport is what a cluster gives up by continuing with an object store that fails the ownership check.
@@ -34,6 +39,14 @@ type AdoptReport struct {
 	// Adopted says that the controller takes the store over with its next checkpoint.
 	Adopted bool `json:"adopted"`
 	owner.Losses
+	TakeBack *TakeBackReport `json:"take_back,omitempty"`
+}
+
+// TakeBackReport describes the restore that is undone.
+type TakeBackReport struct {
+	Successor string   `json:"successor"`
+	Clusters  []string `json:"clusters"` // that own their objects again
+	Objects   int      `json:"objects"`  // of the successor, which are deleted
 }
 
 // Adopt lets the cluster of a stopped node continue with a store that lacks its objects, or that is ahead of it.
@@ -44,6 +57,9 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	files.Registerer = prometheus.NewRegistry() // these metrics are not served
 	parts := lifecycle.New(files.Logger)
 	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
+	if !options.TakeBack.IsZero() {
+		return takeBack(ctx, parts, cfg, deps, options)
+	}
 	metadata, err := base.OpenRecovery(parts, files)
 	if err != nil {
 		return nil, err
@@ -83,6 +99,37 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	}
 	if err != nil {
 		return nil, err
+	}
+	return report, nil
+}
+
+func takeBack(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,
+	options AdoptOptions,
+) (*AdoptReport, error) {
+	open := node.OpenBucketForReading
+	if options.Execute {
+		open = node.OpenBucket
+	}
+	bucket, err := open(ctx, parts, cfg, deps)
+	if err != nil {
+		return nil, err
+	}
+	planned, err := checkpoint.PlanTakeBack(ctx, bucket, options.TakeBack)
+	if err == nil && options.Execute {
+		err = planned.Execute(ctx, bucket)
+	}
+	if err != nil {
+		return nil, err
+	}
+	report := &AdoptReport{Cause: owner.TakenOver, Adopted: options.Execute, TakeBack: &TakeBackReport{
+		Successor: planned.Successor.Hex(), Clusters: []string{}, Objects: len(planned.Keys),
+	}}
+	report.Missing, report.Abandoned = []owner.Range{}, []owner.Range{}
+	for _, cluster := range planned.Clusters {
+		report.TakeBack.Clusters = append(report.TakeBack.Clusters, cluster.Hex())
+	}
+	if store, named := bucket.(*objectstore.Store); named {
+		report.Store = store.String()
 	}
 	return report, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -69,6 +70,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
 		func() error { return r.markTopics() },
+		func() error { return r.markUnstarted(b) },
 		func() error { return r.discardAttempt(ctx, b) },
 	} {
 		if err := step(); err != nil {
@@ -107,6 +109,13 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		return added
 	})
 	return r.restoreErasures(ctx, b)
+}
+
+func (r *restoration) markUnstarted(b *base.Base) error {
+	if !r.recordsStart() {
+		return nil
+	}
+	return node.MarkUnstarted(b)
 }
 
 // fitPlan gives the plan the ceilings and settings that the target needs. A dry run has no base, and takes an existing

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
@@ -79,11 +80,21 @@ func (r *restoration) claim(ctx context.Context) error {
 	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
 }
 
+// recordsStart reports whether the restored node records its first start in the bucket. Below level 10, a release that
+// does not could start it.
+func (r *restoration) recordsStart() bool {
+	level, known := r.levels()
+	return !r.existing && min(level, known) >= command.Level10
+}
+
 // writeClaim looks for the checkpoint of an interrupted restore after it has replaced that one's claim. The other does
 // it the other way round, in confirmClaim, so at most one of them succeeds.
 func (r *restoration) writeClaim(ctx context.Context) error {
 	old, now := r.plan.Cluster, time.Now()
 	replaced := cmp.Or(r.interrupted, r.options.TakeOver)
+	if replaced.IsZero() && r.recordsStart() {
+		return checkpoint.TakeRevocably(ctx, r.bucket, old, r.cluster, now)
+	}
 	if replaced.IsZero() {
 		return checkpoint.Take(ctx, r.bucket, old, r.cluster, now)
 	}

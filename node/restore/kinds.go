@@ -45,6 +45,7 @@ func kinds() []kind {
 			unused: "they describe the checkpoint itself",
 		},
 		{name: "static settings", fields: fields{"Root.StaticConfigs"}, unused: "the survivors keep their files"},
+		{name: "addresses", fields: fields{"Root.Addresses"}, unused: "brokers register again"},
 		// The level decides what can be stored of all that follows.
 		{
 			name: "feature level", fields: fields{"Root.FeatureLevel"},

@@ -37,6 +37,8 @@ type RestoreOptions struct {
 	// ReuseOffsets gives new records the offsets of lost ones, instead of leaving a gap. A reader that has stored such
 	// an offset skips new records.
 	ReuseOffsets bool
+	// Force restores without asking whether the old cluster is still running.
+	Force bool
 }
 
 // ParseClusterID reads the id of a cluster, in hexadecimal as in the bucket's keys, or as Kafka prints it.
@@ -71,6 +73,9 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		return nil, err
 	}
 	if err := r.checkSuccession(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.checkStopped(ctx); err != nil {
 		return nil, err
 	}
 	if options.DryRun {

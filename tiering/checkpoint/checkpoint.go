@@ -67,6 +67,8 @@ type Root struct {
 	// StaticConfigs are the effective static values of the broker settings that delete data, by their broker names. It
 	// is nil if the checkpoint does not have them, as below feature level 9.
 	StaticConfigs map[string]string
+	// Addresses are those of the registered brokers. There are none below feature level 10, or if a restore wrote it.
+	Addresses []Address
 
 	shards []shardRef // by kind and number
 }

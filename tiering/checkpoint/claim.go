@@ -20,6 +20,7 @@ type claimObject struct {
 	Cluster   string `json:"cluster"`
 	Successor string `json:"successor"`
 	WrittenAt int64  `json:"written_at"`
+	Revocable bool   `json:"revocable,omitempty"` // from feature level 10
 }
 
 const (
@@ -40,6 +41,7 @@ var ErrNotOwner = errors.New("this cluster does not own the bucket")
 type TakenError struct {
 	Cluster, Successor kafka.UUID
 	At                 time.Time
+	Revocable          bool // see TakeRevocably
 }
 
 // Error names both clusters.
@@ -74,7 +76,9 @@ func successor(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 	if err != nil {
 		return nil, &CorruptError{Key: key, Err: err}
 	}
-	return &TakenError{Cluster: cluster, Successor: id, At: time.UnixMilli(claim.WrittenAt)}, nil
+	return &TakenError{
+		Cluster: cluster, Successor: id, At: time.UnixMilli(claim.WrittenAt), Revocable: claim.Revocable,
+	}, nil
 }
 
 // Owner follows the claims from a cluster to the one that owns its part of the bucket now: itself if there is no claim.
@@ -89,7 +93,16 @@ func Owner(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
 // Take makes a new cluster the owner of what another has in the bucket. Of several that try, one succeeds; the others
 // get a *TakenError. Trying again with the same successor succeeds again.
 func Take(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID, now time.Time) error {
-	_, err := bucket.PutIfAbsent(ctx, claimKey(cluster), encodeClaim(cluster, by, now))
+	return take(ctx, bucket, cluster, by, encodeClaim(cluster, by, now, false))
+}
+
+// TakeRevocably is Take for a successor that calls RecordStart before it serves, which allows a TakeBack until then.
+func TakeRevocably(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID, now time.Time) error {
+	return take(ctx, bucket, cluster, by, encodeClaim(cluster, by, now, true))
+}
+
+func take(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID, claim []byte) error {
+	_, err := bucket.PutIfAbsent(ctx, claimKey(cluster), claim)
 	if err != nil {
 		return fmt.Errorf("take over cluster %s: %w", cluster.Hex(), err)
 	}
@@ -110,7 +123,7 @@ func Replace(ctx context.Context, bucket objectstore.Bucket, cluster, from, by k
 	}
 	// It replaces what was there. Two who do that at once both name the one that they mean to replace; who comes second
 	// wins, and the first is told by the look that follows, or by its next one.
-	if err := putObject(ctx, bucket, claimKey(cluster), encodeClaim(cluster, by, now)); err != nil {
+	if err := putObject(ctx, bucket, claimKey(cluster), encodeClaim(cluster, by, now, false)); err != nil {
 		return fmt.Errorf("take over cluster %s: %w", cluster.Hex(), err)
 	}
 	return confirm(ctx, bucket, cluster, by)
@@ -130,8 +143,10 @@ func confirm(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.U
 	return nil
 }
 
-func encodeClaim(cluster, by kafka.UUID, now time.Time) []byte {
-	data, err := json.Marshal(claimObject{Cluster: cluster.Hex(), Successor: by.Hex(), WrittenAt: now.UnixMilli()})
+func encodeClaim(cluster, by kafka.UUID, now time.Time, revocable bool) []byte {
+	data, err := json.Marshal(claimObject{
+		Cluster: cluster.Hex(), Successor: by.Hex(), WrittenAt: now.UnixMilli(), Revocable: revocable,
+	})
 	if err != nil {
 		panic(err) // strings and a number can always be encoded
 	}

@@ -74,8 +74,8 @@ func TestAClaimThatMakesNoSenseIsNobodys(t *testing.T) {
 		}
 	}
 	circle := objectstore.NewMemory()
-	put(t, circle, claimKey(ours), encodeClaim(ours, theirs, time.Now()))
-	put(t, circle, claimKey(theirs), encodeClaim(theirs, ours, time.Now()))
+	put(t, circle, claimKey(ours), encodeClaim(ours, theirs, time.Now(), false))
+	put(t, circle, claimKey(theirs), encodeClaim(theirs, ours, time.Now(), false))
 	if _, err := Owner(t.Context(), circle, ours); err == nil {
 		t.Error("a circle has an owner")
 	}

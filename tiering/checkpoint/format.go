@@ -22,7 +22,8 @@ import (
 // package command: uvarints for counts, varints for numbers, 16 bytes for ids, a length before each string.
 //
 //	root:   cluster id, index (uvarint), id, written at, next producer id, settings of all brokers, list of (broker,
-//	        its settings), feature level, static settings, list of shards:
+//	        its settings), feature level, static settings, list of (broker, listener, protocol, host, port),
+//	        list of shards:
 //	        kind 1, number (uvarint), id, bytes of the object, checksum of the object 4, digest of the contents 16
 //	shard:  kind 1, number (uvarint), cluster id, and then
 //	  kind 1, topics: list of (id, name, settings, origins, number of partitions, replication factor),
@@ -55,7 +56,7 @@ import (
 // Shards of kind 5, and roots that name one, have version 4 at every feature level. Its fields are those of version 3.
 //
 // Version 5, from feature level 3, adds the undo. Version 6, from level 9, adds static settings, ceilings and kind 10.
-// No two roots share a shard of kind 10.
+// No two roots share a shard of kind 10. Version 7, from level 10, adds the addresses.
 //
 // An empty shard of kind 1, 2, 5 or 6 is left out.
 //
@@ -87,13 +88,14 @@ const (
 )
 
 const (
-	oldestVersion   = 1 // that is still read
-	versionOfLevel0 = 2
-	versionOfLevel1 = 3
-	formatVersion   = 4 // the lowest that holds ACLs, credentials and quotas
-	versionOfLevel3 = 5
-	versionOfLevel9 = 6
-	digestSize      = 16
+	oldestVersion    = 1 // that is still read
+	versionOfLevel0  = 2
+	versionOfLevel1  = 3
+	formatVersion    = 4 // the lowest that holds ACLs, credentials and quotas
+	versionOfLevel3  = 5
+	versionOfLevel9  = 6
+	versionOfLevel10 = 7
+	digestSize       = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -148,6 +150,8 @@ func versionAt(level int16) int {
 	switch {
 	case level == 0:
 		return versionOfLevel0
+	case level >= command.Level10:
+		return versionOfLevel10
 	case level >= command.Level9:
 		return versionOfLevel9
 	case level >= command.Level3:
@@ -196,9 +200,9 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
-	if version < oldestVersion || version > versionOfLevel9 {
+	if version < oldestVersion || version > versionOfLevel10 {
 		return nil, 0, fmt.Errorf("format version %d is not supported by release %s, which reads versions %d to %d: %w",
-			version, buildinfo.Release, oldestVersion, versionOfLevel9, ErrNewerFormat)
+			version, buildinfo.Release, oldestVersion, versionOfLevel10, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {
@@ -232,6 +236,9 @@ func (r *Root) append(dst []byte) []byte {
 	}
 	if r.version() >= versionOfLevel9 {
 		dst = command.AppendConfigs(dst, r.StaticConfigs)
+	}
+	if r.version() >= versionOfLevel10 {
+		dst = appendAddresses(dst, r.Addresses)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.shards)))
 	for i := range r.shards {
@@ -269,6 +276,9 @@ func parseRoot(object []byte) (*Root, error) {
 	}
 	if version >= versionOfLevel9 {
 		root.StaticConfigs = c.Configs()
+	}
+	if version >= versionOfLevel10 {
+		root.Addresses = readAddresses(&c)
 	}
 	root.shards = list(&c, minRefBytes, readRef)
 	return root, c.Finish()

@@ -73,6 +73,11 @@ type Options struct {
 	Level func(*image.Image) int16
 	// Static has the settings that this node was started with. It is nil on a node that is not a broker.
 	Static settings.BrokerLookup
+	// Hosts returns the hosts of a listener that a single node has registered without one. Nil records no addresses.
+	Hosts func(listener string) []string
+	// Serving reports whether this node serves clients. Until then, its registration may be that of a restore's private
+	// network, so the addresses stay as they were.
+	Serving func() bool
 	// Internal tells the topics that are made anew by a restore, and so are left out.
 	Internal func(topic string) bool
 	// Shared reports whether the other nodes of the cluster see the same bucket. Where they do not, there are no

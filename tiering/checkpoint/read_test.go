@@ -90,9 +90,11 @@ func TestTheFormatIsForEver(t *testing.T) {
 	marked = append(marked, &shard{shardID: shardID{kind: shardOfWatermarks}, marks: []mark{{
 		kafka.TopicIDPartition{ID: id(0x20), Partition: 1}, 5, Watermark{true, 40, 2_000_000, 1_700_000_000_000, 30},
 	}}})
+	addressed := sampleRoot(10)
+	addressed.Addresses = []Address{{1, "INSIDE", "PLAINTEXT", "::1", 9092}, {2, "OUTSIDE", "SASL_SSL", "two", 9094}}
 	for root, shards := range map[*Root][]*shard{
 		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
-		static: marked,
+		static: marked, addressed: marked,
 	} {
 		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}

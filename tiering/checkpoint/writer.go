@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -284,7 +285,7 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 		ClusterID: w.options.ClusterID, Index: max(img.Index, last.Index), WrittenAt: w.options.Now().UnixMilli(),
 		NextProducerID: w.options.Metadata.Image().NextProducerID, BrokerConfigs: img.BrokerConfig(""),
 		ID: nextID(last.ID, w.term, w.options.NewID()), SingleBrokerConfigs: singleBrokers(img), FeatureLevel: d.level,
-		StaticConfigs: w.staticConfigs(img, d.level), shards: d.list(),
+		StaticConfigs: w.staticConfigs(img, d.level), Addresses: w.addresses(img, d.level), shards: d.list(),
 	}, d.changed, nil
 }
 
@@ -339,7 +340,7 @@ func putObject(ctx context.Context, bucket objectstore.Bucket, key string, objec
 func (w *Writer) isDue(next *Root) (bool, error) {
 	last := w.newest()
 	if len(w.roots) == 0 || w.force || w.tracker.isOrdered(last.Index) || last.FeatureLevel != next.FeatureLevel ||
-		last.NextProducerID != next.NextProducerID || w.needsUnguarded() ||
+		last.NextProducerID != next.NextProducerID || w.needsUnguarded() || !slices.Equal(last.Addresses, next.Addresses) ||
 		!maps.Equal(last.BrokerConfigs, next.BrokerConfigs) || !maps.Equal(last.StaticConfigs, next.StaticConfigs) ||
 		!maps.EqualFunc(last.SingleBrokerConfigs, next.SingleBrokerConfigs, maps.Equal[map[string]string]) {
 		return true, nil

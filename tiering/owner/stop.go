@@ -46,7 +46,8 @@ func (e *StopError) Error() string {
 			"): start the node on its current disk or, if that is lost, run `firn restore` with empty directories; to " +
 			"give up the newer data instead, see `firn tier adopt --help`"
 	default:
-		return fmt.Sprintf("%v: %s; stop this cluster and use that one", checkpoint.ErrSuperseded, e.Evidence)
+		return fmt.Sprintf("%v: %s; stop this cluster and use that one or, if that has never started, see "+
+			"`firn tier adopt --take-back`", checkpoint.ErrSuperseded, e.Evidence)
 	}
 }
 

@@ -27,6 +27,7 @@ type restoreFlags struct {
 	rewind   string
 	damaged  bool
 	reuse    bool
+	force    bool
 }
 
 // RestoreCommand is `firn restore`.
@@ -37,7 +38,8 @@ func RestoreCommand() *cobra.Command {
 		Long: "Create a node's directories from the bucket of a lost cluster: topics with their settings, their\n" +
 			"remote segments, and the committed offsets of groups. No records are downloaded.\n\n" +
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
-			"cluster's objects. Make sure that the old cluster is permanently stopped.\n\n" +
+			"cluster's objects. Make sure that the old cluster is permanently stopped. From feature level 10,\n" +
+			"the restore refuses if one of its brokers responds.\n\n" +
 			"Directories that contain data are rejected, except with --topic, which adds topics to a stopped\n" +
 			"node. Restore a cluster on one node only; the others join it with empty directories. If the\n" +
 			"restore is interrupted, run the same command again.\n\n" +
@@ -62,6 +64,7 @@ func RestoreCommand() *cobra.Command {
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
 		"restore although segments are missing or corrupt, without their records")
+	cmd.Flags().BoolVar(&flags.force, "force", false, "take the bucket even if the old cluster is still running")
 	cmd.Flags().BoolVar(&flags.reuse, "reuse-offsets", false,
 		"give new records the offsets of lost ones; a reader that has stored such an offset skips records")
 	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",
@@ -103,7 +106,9 @@ func (r *restoreResult) damage() error {
 }
 
 func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOptions, error) {
-	options := firn.RestoreOptions{Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged, ReuseOffsets: f.reuse}
+	options := firn.RestoreOptions{
+		Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged, ReuseOffsets: f.reuse, Force: f.force,
+	}
 	for _, flag := range []struct {
 		name, value string
 		to          *kafka.UUID

@@ -29,19 +29,28 @@ func TierAdoptCommand() *cobra.Command {
 			"    topics, settings and committed offsets that reached the bucket after the snapshot are given up.\n\n" +
 			"If firn.object.store is merely wrong, correct it instead. Stop the node, or any one node of a cluster,\n" +
 			"and run the command with its settings. Without --execute, it only lists the offsets that are given up.\n" +
-			"With it, the controller takes the store over at its next check. No remote segment is deleted.",
+			"With it, the controller takes the store over at its next check. No remote segment is deleted.\n\n" +
+			"--take-back instead undoes a `firn restore` whose cluster has never started: it deletes the claim and\n" +
+			"all that the restore wrote to the bucket. The old cluster may keep running. Requires feature level 10.",
 		Example: "  firn tier adopt --config server.properties\n" +
-			"  firn tier adopt --data-dir /var/lib/firn --set firn.object.store=s3://bucket/prefix --execute",
+			"  firn tier adopt --data-dir /var/lib/firn --set firn.object.store=s3://bucket/prefix --execute\n" +
+			"  firn tier adopt --config server.properties --take-back SUCCESSOR --execute",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	flags := addNodeFlags(cmd)
 	var options restore.AdoptOptions
 	cmd.Flags().BoolVar(&options.Execute, "execute", false,
 		"adopt the store; without this flag, only list what that gives up")
+	successor := cmd.Flags().String("take-back", "", "undo the restore that has created the cluster `SUCCESSOR`")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*adoptResult, error) {
 		cfg, err := flags.load()
 		if err != nil {
 			return nil, err
+		}
+		if cmd.Flags().Changed("take-back") {
+			if options.TakeBack, err = firn.ParseClusterID(*successor); err != nil || options.TakeBack.IsZero() {
+				return nil, cli.UsageError(cmd, fmt.Errorf("--take-back: %q is not a cluster id", *successor))
+			}
 		}
 		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelError)
 		report, err := restore.Adopt(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
@@ -51,6 +60,8 @@ func TierAdoptCommand() *cobra.Command {
 
 func (r *adoptResult) WriteText(w io.Writer) error {
 	switch {
+	case r.TakeBack != nil:
+		return r.writeTakeBack(w)
 	case r.Cause == owner.WrongStore:
 		fmt.Fprintf(w, "%s lacks objects of this cluster: %s.\n", r.Store, r.Evidence)
 	case r.Cause == owner.Ahead:
@@ -71,6 +82,20 @@ func (r *adoptResult) WriteText(w io.Writer) error {
 	next := "Nothing was changed. To give this up, run the command again with --execute."
 	if r.Adopted {
 		next = fmt.Sprintf("%s is adopted. Start the node.", r.Store)
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", next)
+	return err
+}
+
+func (r *adoptResult) writeTakeBack(w io.Writer) error {
+	verb, next := "Would delete", "Nothing was changed. To undo the restore, run the command again with --execute."
+	if r.Adopted {
+		verb, next = "Deleted", "Uploads resume after the next ownership check. Empty the directories of the restore."
+	}
+	fmt.Fprintf(w, "%s %s of cluster %s, which has never started.\n", verb, cli.Counted(r.TakeBack.Objects, "object"),
+		r.TakeBack.Successor)
+	for _, cluster := range r.TakeBack.Clusters {
+		fmt.Fprintf(w, "%s its claim on cluster %s.\n", verb, cluster)
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", next)
 	return err

@@ -1,0 +1,146 @@
+package restore
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/node/channel"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+const (
+	// askTimeout is the longest that lost machines delay a restore.
+	askTimeout = 2 * time.Second
+	// maxAsked bounds the connections at a time: it covers 128 brokers with two listeners each.
+	maxAsked = 256
+	// maxVersionsBytes is many times an ApiVersions response.
+	maxVersionsBytes = 64 << 10
+)
+
+// checkStopped rejects a restore that would take the bucket from a running cluster.
+func (r *restoration) checkStopped(ctx context.Context) error {
+	if r.options.DryRun || r.options.Force {
+		return nil
+	}
+	roots, err := r.losingRoots(ctx)
+	if err != nil {
+		return err
+	}
+	// A restore does not need the node's keys. Without them, only listeners that require a certificate go unasked.
+	channels, _ := channel.Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), r.files.Config)
+	asking, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	group, asking := errgroup.WithContext(asking)
+	group.SetLimit(maxAsked)
+	for _, root := range roots {
+		if len(root.Addresses) == 0 {
+			r.files.Logger.Warn("taking over a cluster that may still be running: its checkpoint has no addresses to ask",
+				"cluster", root.ClusterID.Hex(), "feature_level", root.FeatureLevel)
+		}
+		for _, address := range root.Addresses {
+			group.Go(func() error { return r.askBroker(asking, root.ClusterID, address, channels) })
+		}
+	}
+	return errors.Join(group.Wait(), ctx.Err())
+}
+
+// losingRoots returns the checkpoints of the clusters that the restore replaces: none if it has its claim already.
+func (r *restoration) losingRoots(ctx context.Context) ([]*checkpoint.Root, error) {
+	owner, err := checkpoint.Owner(ctx, r.bucket, r.plan.Cluster)
+	if err != nil || owner == r.cluster {
+		return nil, err
+	}
+	roots := []*checkpoint.Root{&r.plan.Checkpoint}
+	if owner == r.plan.Cluster || r.options.TakeOver.IsZero() {
+		return roots, nil
+	}
+	switch read, err := checkpoint.Read(ctx, r.bucket, owner); {
+	case errors.Is(err, checkpoint.ErrNone):
+		return roots, nil
+	case err != nil:
+		return nil, err
+	default:
+		return append(roots, &read.Root), nil
+	}
+}
+
+// askBroker returns an error only if a broker of the cluster responds.
+func (r *restoration) askBroker(ctx context.Context, cluster kafka.UUID, address checkpoint.Address,
+	channels *channel.Channels,
+) error {
+	hostPort := net.JoinHostPort(address.Host, strconv.Itoa(int(address.Port)))
+	raw, err := r.files.Network.Dial(ctx, hostPort)
+	if err != nil {
+		return nil // that is what a lost broker looks like
+	}
+	hangUp := func() { _ = raw.Close() }
+	defer hangUp()
+	defer context.AfterFunc(ctx, hangUp)()
+	conn := raw
+	if address.TLS() {
+		// The request has no secret, and a false response can only make the restore refuse.
+		config := &tls.Config{ServerName: address.Host, InsecureSkipVerify: true} //nolint:gosec // see above
+		if store := channels.Store(address.Listener); store != nil {
+			own := store.Client()
+			config.Certificates, config.GetClientCertificate = own.Certificates, own.GetClientCertificate
+		}
+		conn = tls.Client(raw, config)
+	}
+	switch running, err := isBrokerOf(conn, cluster, address.Broker); {
+	case running:
+		return fmt.Errorf("cluster %s is still running: broker %d responds at %s, and a restore would stop its uploads; "+
+			"rehearse with --dry-run or `firn serve --attach`, stop that cluster, or add --force to take its bucket anyway",
+			cluster.Hex(), address.Broker, hostPort)
+	case err != nil && !errors.Is(ctx.Err(), context.Canceled):
+		r.files.Logger.Warn("failed to identify the process at an address of the old cluster, which may still be running",
+			"broker", address.Broker, "address", hostPort, "err", err)
+	}
+	return nil
+}
+
+// isBrokerOf sends ApiVersions v5, which needs no authentication, and which any other broker rejects (KIP-1242).
+func isBrokerOf(conn io.ReadWriter, cluster kafka.UUID, broker kafka.BrokerID) (bool, error) {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.Version, request.ClusterID, request.NodeID = 5, new(cluster.String()), int32(broker)
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "firn-restore", buildinfo.Release
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("firn-restore"))
+	if _, err := conn.Write(formatter.AppendRequest(nil, request, 0)); err != nil {
+		return false, err
+	}
+	var header [8]byte // size and correlation id
+	if _, err := io.ReadFull(conn, header[:]); err != nil {
+		return false, err
+	}
+	size := int64(binary.BigEndian.Uint32(header[:])) - 4
+	if size < 2 || size > maxVersionsBytes {
+		return false, errors.New("it does not use the Kafka protocol")
+	}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(conn, body); err != nil || binary.BigEndian.Uint16(body) != 0 { // the error code
+		return false, err
+	}
+	response := kmsg.ApiVersionsResponse{Version: request.Version}
+	if err := response.ReadFrom(body); err != nil {
+		return false, err
+	}
+	// A cluster at a lower level is another one, and may not have compared the ids.
+	return slices.ContainsFunc(response.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == command.Feature && f.MaxVersionLevel >= command.Level10
+	}), nil
+}

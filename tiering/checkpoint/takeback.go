@@ -1,0 +1,151 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// The outcome of a restore is one object, <successor>/owner/outcome, which is created only if it is absent. So a first
+// start and a take-back exclude each other.
+const (
+	outcomeStarted   = "started\n"
+	outcomeTakenBack = "taken back\n"
+)
+
+// ErrTakenBack says that a restored cluster must not start.
+var ErrTakenBack = errors.New("the restore that created this cluster was undone with `firn tier adopt --take-back`: " +
+	"empty the node's directories")
+
+func outcomeKey(cluster kafka.UUID) string { return cluster.Hex() + "/owner/outcome" }
+
+// readOutcome returns "" if there is none. Unknown contents count as a start.
+func readOutcome(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (string, error) {
+	data := make([]byte, len(outcomeTakenBack))
+	switch n, err := bucket.Get(ctx, outcomeKey(cluster), 0, data); {
+	case errors.Is(err, objectstore.ErrNotFound):
+		return "", nil
+	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
+		return "", fmt.Errorf("read whether cluster %s has started: %w", cluster.Hex(), err)
+	case string(data[:n]) == outcomeTakenBack:
+		return outcomeTakenBack, nil
+	}
+	return outcomeStarted, nil
+}
+
+// decideOutcome returns lost if the other outcome came first.
+func decideOutcome(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, want string, lost error) error {
+	if _, err := bucket.PutIfAbsent(ctx, outcomeKey(cluster), []byte(want)); err != nil {
+		return fmt.Errorf("write %s: %w", outcomeKey(cluster), err)
+	}
+	if got, err := readOutcome(ctx, bucket, cluster); err != nil || got == want {
+		return err
+	}
+	return lost
+}
+
+// RecordStart makes the claim of a restored cluster final. A take-back that has finished leaves no trace, so the caller
+// must check its ownership afterwards.
+func RecordStart(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) error {
+	return decideOutcome(ctx, bucket, cluster, outcomeStarted, ErrTakenBack)
+}
+
+// TakeBack undoes a restore whose cluster has never started.
+type TakeBack struct {
+	Successor kafka.UUID
+	// Clusters get their objects back. There are none if an interrupted take-back has already deleted the claims.
+	Clusters []kafka.UUID
+	// Keys are the objects of the successor.
+	Keys []string
+}
+
+func startedError(cluster kafka.UUID) error {
+	return fmt.Errorf("cluster %s has started, so it may have accepted records or deleted objects: its restore cannot "+
+		"be undone", cluster.Hex())
+}
+
+// PlanTakeBack fails unless the bucket proves that a successor has never started. It only reads.
+func PlanTakeBack(ctx context.Context, bucket objectstore.Bucket, from kafka.UUID) (*TakeBack, error) {
+	t := &TakeBack{Successor: from}
+	outcome, err := readOutcome(ctx, bucket, from)
+	if err != nil {
+		return nil, err
+	}
+	revocable, err := t.findClaims(ctx, bucket)
+	switch {
+	case err != nil:
+		return nil, err
+	case outcome == outcomeStarted:
+		return nil, startedError(from)
+	case outcome == outcomeTakenBack: // an earlier run was interrupted
+	case len(t.Clusters) == 0:
+		return nil, fmt.Errorf("no claim in this store names cluster %s as its successor: `firn cluster health` on the "+
+			"old cluster names the successor", from.Hex())
+	case !revocable:
+		return nil, fmt.Errorf("the bucket does not show whether cluster %s has started: only a restore at feature "+
+			"level 10 or higher, into new directories and not in place of another restore, can be undone", from.Hex())
+	}
+	err = bucket.List(ctx, from.Hex()+"/", "", func(object objectstore.ObjectInfo) error {
+		if _, err := segment.ParseKey(object.Key); err == nil { // a restore uploads nothing
+			return startedError(from)
+		}
+		if object.Key != outcomeKey(from) {
+			t.Keys = append(t.Keys, object.Key)
+		}
+		return nil
+	})
+	return t, err
+}
+
+// findClaims reports whether the successor was created with a revocable claim. Topics of further clusters may have
+// been added to it since.
+func (t *TakeBack) findClaims(ctx context.Context, bucket objectstore.Bucket) (revocable bool, err error) {
+	clusters, err := Clusters(ctx, bucket)
+	if err != nil {
+		return false, err
+	}
+	for _, cluster := range clusters {
+		switch claim, err := successor(ctx, bucket, cluster); {
+		case err != nil:
+			return false, err
+		case claim == nil:
+		case cluster == t.Successor:
+			return false, fmt.Errorf("%w: take that restore back first", claim)
+		case claim.Successor == t.Successor:
+			t.Clusters, revocable = append(t.Clusters, cluster), revocable || claim.Revocable
+		}
+	}
+	return revocable, nil
+}
+
+// Execute deletes the successor's objects, and then its claims. An interrupted run can be planned and executed again.
+func (t *TakeBack) Execute(ctx context.Context, bucket objectstore.Bucket) error {
+	if err := decideOutcome(ctx, bucket, t.Successor, outcomeTakenBack, startedError(t.Successor)); err != nil {
+		return err
+	}
+	const batch = 1000 // the most keys that S3 deletes in one request
+	for keys := range slices.Chunk(t.Keys, batch) {
+		if err := bucket.Delete(ctx, keys...); err != nil {
+			return fmt.Errorf("delete the objects of cluster %s: %w", t.Successor.Hex(), err)
+		}
+	}
+	for _, cluster := range t.Clusters {
+		claim, err := successor(ctx, bucket, cluster)
+		if claim != nil && claim.Successor != t.Successor { // another restore has replaced it meanwhile
+			return claim
+		}
+		if err == nil {
+			err = bucket.Delete(ctx, claimKey(cluster))
+		}
+		if err != nil {
+			return fmt.Errorf("delete the claim on cluster %s: %w", cluster.Hex(), err)
+		}
+	}
+	return bucket.Delete(ctx, outcomeKey(t.Successor))
+}
