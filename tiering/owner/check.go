@@ -147,12 +147,23 @@ func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 	case theirs.Compare(own) > 0 && c.isBeyond(theirs):
 		v.stop = stop(Ahead, "it has the checkpoint %s, which the metadata lacks", checkpoint.KeyOf(c.cluster, theirs))
 		v.beyond = theirs
-	case len(e.unclaimed) > 0 && v.lost:
-		v.stop = stop(WrongStore, "it lacks the latest checkpoint, and the claim on cluster %s", e.unclaimed[0].Hex())
-	case len(e.unclaimed) > 0: // an operator has given the objects back
-		v.stop = ownedBy(e.unclaimed[0], e.unclaimed[0])
+	case len(e.unclaimed) > 0:
+		v.stop = v.judgeUnclaimed()
 	}
 	return v
+}
+
+// judgeUnclaimed returns nil if the claims are missing only because the folders of lost clusters were deleted.
+func (v *verdict) judgeUnclaimed() *StopError {
+	switch {
+	case v.lost:
+		return stop(WrongStore, "it lacks the latest checkpoint, and the claim on cluster %s", v.unclaimed[0].Hex())
+	case len(v.returned) > 0: // an operator has given the objects back
+		return ownedBy(v.returned[0], v.returned[0])
+	case len(v.record.Checkpoints) == 0: // nothing shows that it ever had the claim
+		return ownedBy(v.unclaimed[0], v.unclaimed[0])
+	}
+	return nil
 }
 
 // isBeyond reports whether this log cannot have produced a checkpoint. One that is merely not recorded may be the

@@ -21,6 +21,7 @@ type evidence struct {
 	generations []listed               // oldest first
 	adoption    *generation            // the newest generation, if it is an adoption
 	generation  *generation            // the newest one that is no adoption; nil if there is none
+	returned    []kafka.UUID           // unclaimed predecessors that have a checkpoint, and so can be restored again
 }
 
 // claims is what the claims on a cluster and its predecessors say.
@@ -56,6 +57,9 @@ func (c *checker) gather(ctx context.Context, predecessors []kafka.UUID) (*evide
 	var group errgroup.Group
 	group.Go(func() (err error) {
 		e.claims, err = readClaims(ctx, c.bucket, c.cluster, predecessors)
+		if err == nil {
+			e.returned, err = withCheckpoints(ctx, c.bucket, e.unclaimed)
+		}
 		return err
 	})
 	group.Go(func() (err error) {
@@ -72,6 +76,20 @@ func (c *checker) gather(ctx context.Context, predecessors []kafka.UUID) (*evide
 		return nil, fmt.Errorf("check who owns the bucket: %w", err)
 	}
 	return e, nil
+}
+
+func withCheckpoints(ctx context.Context, bucket objectstore.Bucket, clusters []kafka.UUID) ([]kafka.UUID, error) {
+	var found []kafka.UUID
+	for _, cluster := range clusters {
+		newest, err := checkpoint.NewestKey(ctx, bucket, cluster)
+		if err != nil {
+			return nil, err
+		}
+		if newest != "" {
+			found = append(found, cluster)
+		}
+	}
+	return found, nil
 }
 
 // known is a generation that earlier checks have read.

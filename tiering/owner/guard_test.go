@@ -130,6 +130,20 @@ func TestAClaimHoldsUntilSomebodyElseClaims(t *testing.T) {
 	expectStop(t, check(second, first), TakenOver, third.Hex())
 }
 
+func TestMissingClaimStopsASuccessorOnlyWhileThePredecessorHasACheckpoint(t *testing.T) {
+	bucket := objectstore.NewMemory()
+	old, n := newNode(t, bucket, first, "old"), newNode(t, bucket, second, "n")
+	n.record.Predecessors = []kafka.UUID{first}
+	must(t, old.writeCheckpoint())
+	must(t, checkpoint.Take(t.Context(), bucket, first, second, time.UnixMilli(1000)))
+	must(t, n.writeCheckpoint())
+	must(t, bucket.Delete(t.Context(), first.Hex()+"/claim"))
+	expectStop(t, n.Check(t.Context()), TakenOver, first.Hex())
+	must(t, bucket.Delete(t.Context(), checkpoint.KeyOf(first, newestOf(old.record.Checkpoints))))
+	must(t, n.Check(t.Context()))
+	must(t, n.writeCheckpoint())
+}
+
 func TestARestoredClusterTakesAnEmptyStoreForAWrongOne(t *testing.T) {
 	n := newNode(t, objectstore.NewMemory(), second, "n")
 	n.record = command.BucketRecord{Predecessors: []kafka.UUID{first}, Checkpoints: []command.CheckpointID{{ID: third}}}
