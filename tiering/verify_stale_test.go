@@ -59,7 +59,9 @@ func (b *broker) verifyWith(metadata verify.Metadata, source manifest.Source) ve
 		Metadata: metadata, Store: b.db.Space(state.SpaceVerify),
 		Manifests: manifest.New(manifest.Options{Source: source, Bucket: b.bucket, ClusterID: testCluster}),
 	})
-	must(b.t, v.Start(verify.Request{Depth: verify.Listing}))
+	if !v.Progress().Running { // an interrupted one continues
+		must(b.t, v.Start(verify.Request{Depth: verify.Listing}))
+	}
 	return b.runVerifier(v)
 }
 
