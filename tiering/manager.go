@@ -158,6 +158,11 @@ func (m *Manager) task(tp kafka.TopicPartition) *upload.Task {
 	return m.tasks[tp]
 }
 
+// Poll implements replica.RemoteLog.
+func (m *Manager) Poll(consumer any, partitions []storage.RemotePoll) (end func()) {
+	return m.reader.Poll(consumer, partitions)
+}
+
 // StartRead implements replica.RemoteLog.
 func (m *Manager) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 	done func(storage.RemoteReadResult, error),

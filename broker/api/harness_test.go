@@ -269,6 +269,8 @@ type fakeRemote struct {
 	wait func(context.Context, kafka.TopicIDPartition) error
 }
 
+func (f *fakeRemote) Poll(any, []storage.RemotePoll) func() { return func() {} }
+
 func (f *fakeRemote) StartRead(_ context.Context, _ kafka.TopicIDPartition, req storage.RemoteReadRequest,
 	done func(storage.RemoteReadResult, error),
 ) {

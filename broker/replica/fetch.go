@@ -43,7 +43,8 @@ type Follower struct {
 // deadline. While it waits, it only counts bytes. Results then reads, to fill the response as far as possible.
 //
 // Records in memory never wait for cold reads. Once they reach MinBytes, partitions that need the disk or the object
-// store return no records, while their reads continue to fill the cache.
+// store return no records, while their reads continue to fill the cache. Remote records that are in that cache join
+// the response.
 type Fetch struct {
 	manager    *Manager
 	params     FetchParams
@@ -86,6 +87,7 @@ type pendingRead struct {
 	err    error
 	done   bool
 	remote bool
+	room   int // in the response, reserved or claimed by a remote read in progress
 }
 
 // Fetch starts a fetch. ctx belongs to the connection, and remote reads are abandoned when it ends. The fetch owns both
@@ -118,8 +120,7 @@ func (m *Manager) Fetch(ctx context.Context, params FetchParams, partitions []Fe
 			wait = flushWait
 		}
 	}
-	f.startColdReads(ctx, cold)
-	if answered || wait <= 0 {
+	if f.startColdReads(ctx, cold, answered || wait <= 0) {
 		for _, read := range f.abandonCold() {
 			read.release()
 		}
@@ -224,8 +225,8 @@ func (f *Fetch) look(visit func(*FetchPartition, int, bool) (FetchResult, *coldR
 	}
 	f.results = f.results[:0]
 	f.nothing = false
-	left := f.params.MaxBytes
-	empty := true
+	remote := f.remoteBytes()
+	left, empty := f.params.MaxBytes-remote, remote == 0
 	for i := range f.partitions {
 		result, read := visit(&f.partitions[i], max(left, 0), empty)
 		if read != nil {
@@ -341,7 +342,8 @@ func (f *Fetch) satisfied() bool {
 		return false
 	}
 	cold := f.look(f.count)
-	return complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold) || f.sourceAdvanced(cold)
+	return (complete(f.results, f.params.MinBytes) || f.hasNews() || f.coldArrived(cold) || f.sourceAdvanced(cold)) &&
+		f.closeRoom()
 }
 
 // unseen lists the log end offsets that were not visible yet to a fetch that found too little. They are compared with

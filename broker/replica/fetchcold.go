@@ -12,24 +12,28 @@ import (
 // a fifth of what the store needs for a read when it is busy, so the store has work left when the next fetch arrives.
 const gatherPerRead = 100 * time.Microsecond
 
-// maxGather limits that wait. A few dozen reads of large segments fill the memory for responses, so no others can end,
-// and their chunks stay in memory for only half a second.
+// maxGather limits that wait, because the other reads may be waiting for the memory of this response.
 const maxGather = 100 * time.Millisecond
 
 // gathering is the state of a fetch's remote reads.
 type gathering struct {
 	queued      []coldRead // not started yet
 	outstanding int        // queued or in progress
-	bytes       int
+	bytes       int        // of the reads that have ended
+	expected    int        // the room of those in progress
+	used        int        // of the response, including local records
+	closed      bool       // no read gets room any more
+	endPoll     func()
 	first       time.Time   // when the first read ended with records or an error
 	timer       *time.Timer // ends the wait for the others
 	over        bool        // the fetch does not wait for the others
 }
 
 // startColdReads begins one read per cold partition. They run beside each other; each is bounded by the request.
-func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
+// It reports whether a fetch that needs no more records can respond at once: it first takes remote ones from the cache.
+func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead, enough bool) (respond bool) {
 	if len(cold) == 0 {
-		return
+		return enough
 	}
 	f.cold = make(map[*Partition]*pendingRead, len(cold))
 	var local []coldRead
@@ -45,7 +49,11 @@ func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
 			remote = append(remote, read)
 		}
 	}
-	f.gathering.outstanding = len(remote)
+	if len(remote) > 0 {
+		remote = f.reserveRoom(ctx, remote)
+	}
+	respond = enough && f.closeRoom()
+	f.gathering.outstanding, f.gathering.over = len(remote), f.gathering.over || enough
 	for _, read := range local {
 		f.manager.cold.start(ctx, read, func(result storage.RemoteReadResult, err error) {
 			f.coldDone(read.partition, read.request.UpTo, result, err)
@@ -54,11 +62,13 @@ func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead) {
 	for _, read := range remote {
 		if !f.manager.startRemoteRead(ctx, f, read) {
 			f.mu.Lock()
+			f.setRoom(f.cold[read.partition], 0)
 			f.gathering.queued = append(f.gathering.queued, read)
 			f.mu.Unlock()
 		}
 	}
 	f.startQueued(ctx) // the reads that were in the way may have ended meanwhile
+	return respond
 }
 
 // startQueued starts the remote reads that had to wait, as far as the limits allow it now.
@@ -111,7 +121,9 @@ func (f *Fetch) coldDone(p *Partition, upTo int64, result storage.RemoteReadResu
 func (f *Fetch) gather(p *Partition, read *pendingRead) bool {
 	g := &f.gathering
 	g.outstanding--
-	g.bytes += read.result.Size()
+	wasLast := read.room > 0 && read.room == g.expected
+	f.setRoom(read, 0)
+	g.bytes, g.used = g.bytes+read.result.Size(), g.used+read.result.Size()
 	if g.first.IsZero() {
 		if read.err == nil && read.result.Size() == 0 {
 			return true
@@ -134,7 +146,7 @@ func (f *Fetch) gather(p *Partition, read *pendingRead) bool {
 			f.check(p)
 		})
 	}
-	return false
+	return wasLast
 }
 
 // release gives back what the read has found.
@@ -147,11 +159,14 @@ func (r *pendingRead) release() {
 // abandonCold gives up the reads that are under way and returns what has been there until now.
 func (f *Fetch) abandonCold() map[*Partition]*pendingRead {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	cold := f.cold
-	f.cold, f.gathering.queued = nil, nil
+	cold, endPoll := f.cold, f.gathering.endPoll
+	f.cold, f.gathering.queued, f.gathering.endPoll = nil, nil, nil
 	if f.gathering.timer != nil {
 		f.gathering.timer.Stop()
+	}
+	f.mu.Unlock()
+	if endPoll != nil {
+		endPoll()
 	}
 	return cold
 }

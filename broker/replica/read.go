@@ -97,6 +97,7 @@ type coldRead struct {
 	partition *Partition
 	request   storage.RemoteReadRequest
 	local     bool // it is on the disk, and not only in the object store
+	ready     bool // it is remote, but needs no download
 	isolation Isolation
 }
 

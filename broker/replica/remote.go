@@ -9,6 +9,8 @@ import (
 
 // RemoteLog provides access to the remote segments of tiered partitions.
 type RemoteLog interface {
+	// Poll announces that a consumer's fetch asks for some partitions until it calls end, and sets their ReadyBytes.
+	Poll(consumer any, partitions []storage.RemotePoll) (end func())
 	// StartRead begins a read and returns at once; done is called exactly once, from a worker. Cancelling ctx gives
 	// up the wait, not the download.
 	StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,

@@ -22,16 +22,18 @@ const (
 // consumer's next fetch takes it over. So it keeps its place in the queue, and repeated polls add no work. A consumer
 // is known by the context of its fetches, which is that of its connection.
 type remoteReads struct {
-	mu        sync.Mutex // guards the fields below, and remoteRead.fetch; taken before Fetch.mu
+	mu        sync.Mutex // guards the fields below, and the last two of a remoteRead; taken before Fetch.mu
 	consumers map[context.Context]map[*Partition]*remoteRead
 	count     int
 }
 
 type remoteRead struct {
-	request storage.RemoteReadRequest
-	view    logView
-	cancel  context.CancelFunc
-	fetch   *Fetch // gets the result
+	request  storage.RemoteReadRequest
+	view     logView
+	cancel   context.CancelFunc
+	ready    bool   // it needs no download, and frees memory for which other reads may wait
+	fetch    *Fetch // gets the result
+	rejected bool   // its fetch had no room, so it ends without records
 }
 
 // logView changes whenever an earlier read may return records that a new one would not.
@@ -42,7 +44,7 @@ type logView struct {
 
 // serves reports whether the result of a read is a valid response to a later request.
 func (r *remoteRead) serves(later *remoteRead) bool {
-	return r.view == later.view && r.request.Offset == later.request.Offset &&
+	return !r.rejected && r.view == later.view && r.request.Offset == later.request.Offset &&
 		r.request.UpTo <= later.request.UpTo && r.request.MaxBytes <= later.request.MaxBytes
 }
 
@@ -52,8 +54,10 @@ func (m *Manager) startRemoteRead(ctx context.Context, f *Fetch, cold coldRead) 
 	p := cold.partition
 	read := &remoteRead{
 		request: cold.request, fetch: f, view: logView{p.LeaderEpoch(), Queue{Partition: p}.ErasureIndex()},
+		ready: cold.ready,
 	}
 	read.request.Consumer = ctx
+	read.request.Claim = func(bytes int) bool { return m.remoteReads.claim(p, read, bytes) }
 	reading, accepted := m.remoteReads.add(ctx, p, read)
 	if reading == nil {
 		return accepted
@@ -76,12 +80,13 @@ func (r *remoteReads) add(consumer context.Context, p *Partition, read *remoteRe
 	reads := r.consumers[consumer]
 	earlier := reads[p]
 	switch abandoned := earlier != nil && !earlier.fetch.waitsForCold(); {
-	case abandoned && earlier.serves(read):
+	case abandoned && earlier.serves(read) && !read.ready: // it may be queued for what others have downloaded
 		earlier.fetch = read.fetch
 		return nil, true
 	case abandoned:
 		earlier.cancel()
-	case earlier != nil && r.count >= fewRemoteReads, r.count >= maxRemoteReads && len(reads) >= minRemoteReads:
+	case earlier != nil && r.count >= fewRemoteReads,
+		r.count >= maxRemoteReads && len(reads) >= minRemoteReads && !read.ready:
 		return nil, false
 	}
 	if r.consumers == nil {
@@ -95,6 +100,19 @@ func (r *remoteReads) add(consumer context.Context, p *Partition, read *remoteRe
 	r.count++
 	reading, read.cancel = context.WithCancel(consumer)
 	return reading, true
+}
+
+// claim asks the fetch that gets the result of a read for room.
+func (r *remoteReads) claim(p *Partition, read *remoteRead, bytes int) bool {
+	r.mu.Lock()
+	f := read.fetch
+	granted, look := f.claim(p, bytes)
+	read.rejected = bytes > 0 && !granted
+	r.mu.Unlock()
+	if look {
+		f.check(p)
+	}
+	return granted
 }
 
 // remove ends a read, and returns the fetch that gets its result.

@@ -1,6 +1,9 @@
 package storage
 
-import "github.com/firnlog/firn/internal/vfs"
+import (
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+)
 
 // RemoteReadRequest asks the remote part of a log for whole batches, as ReadRequest asks the local part.
 type RemoteReadRequest struct {
@@ -13,6 +16,19 @@ type RemoteReadRequest struct {
 	UpTo int64
 	// Consumer is a comparable value that identifies the reader. Consumers share the store and the memory equally.
 	Consumer any
+	// Claim is set for a read that may outlive its fetch. The read calls it with the size of its records once they are
+	// loaded. If it returns false, the result is empty and the records stay in memory for the consumer's next read. A
+	// read that has to wait calls it with 0 first.
+	Claim func(bytes int) bool
+}
+
+// RemotePoll is a remote partition that a fetch asks for.
+type RemotePoll struct {
+	Partition kafka.TopicIDPartition
+	Offset    int64
+	MaxBytes  int
+	// ReadyBytes is the result: about how much a read would return without a download.
+	ReadyBytes int
 }
 
 // RemoteReadResult is what a remote read found: bytes in memory, or a range of a file, never both. They stay valid

@@ -181,6 +181,13 @@ func (c *Cache) Has(id ID) bool {
 	return c.known[id] != nil
 }
 
+// Missed counts a read that has to download a chunk, after Has has not found it.
+func (c *Cache) Missed() {
+	if c != nil && c.options.Bytes > 0 {
+		c.metrics.misses.Inc()
+	}
+}
+
 // Release gives the reference back. It is called once.
 func (h *Handle) Release() {
 	if h.file != nil {

@@ -3,6 +3,7 @@ package cache
 import (
 	"errors"
 	"hash/crc32"
+	"math"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -22,7 +23,32 @@ func (c *Cache) Reserve(id ID, size int64) *Reservation {
 		return nil
 	}
 	before, again := c.note(id)
-	if !again || !c.roomOnDisk(size) {
+	if !again {
+		return nil
+	}
+	return c.reserve(id, size, before)
+}
+
+// ReserveNeeded is Reserve for a chunk that leaves memory before its consumer has read it. It may displace any file.
+func (c *Cache) ReserveNeeded(id ID, size int64) *Reservation {
+	if !c.IsOn() {
+		return nil
+	}
+	return c.reserve(id, size, math.MaxInt64)
+}
+
+// IsOn reports whether the cache accepts files at the moment.
+func (c *Cache) IsOn() bool {
+	if c == nil || c.options.Bytes == 0 {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.ready && !c.isOff()
+}
+
+func (c *Cache) reserve(id ID, size, before int64) *Reservation {
+	if !c.roomOnDisk(size) {
 		return nil
 	}
 	displaced, ok := c.makeRoom(id, charge(size), before)

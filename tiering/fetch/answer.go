@@ -2,75 +2,75 @@ package fetch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/internal/watchdog"
 )
-
-// found is an answer.
-type found struct {
-	storage.RemoteReadResult
-	inMemory bool // it holds memory, or has returned it after an error
-}
 
 // smallAnswer is what is copied out of its chunk, which it would keep in memory otherwise, however slowly a client
 // takes it.
 const smallAnswer = 64 << 10
 
-// answer gives loaded batches to whoever sends them: a range of a file of the cache, a part of a chunk, which is kept
-// then, or a copy where they cross chunks. Memory is held only as far as there is some, or for who has been admitted.
-func (r *Reader) answer(parts []part, admitted bool) (result found, kept *chunk, err error) {
+// answer returns loaded batches for a response: a range of a cache file, a part of a chunk, or a copy where they cross
+// chunks. In the first two cases, the result takes over that chunk. Nothing is copied unless the fetch has room for it.
+func (r *Reader) answer(ctx context.Context, parts []part) (result storage.RemoteReadResult, kept *chunk, err error) {
 	size := int64(0)
 	for _, p := range parts {
 		size += p.size()
 	}
 	o, position := parts[0].object, parts[0].first.position
-	in := o.chunk(o.index(position))
+	in := o.chunk(position)
 	start := position - in.position
-	switch {
-	case len(parts) > 1:
-	case start+size <= in.size && in.file != nil:
-		result.Region = vfs.NewRegion(in.file.File(), start, size, nil)
-		if err := r.options.Heavy.Load(result.Region); err != nil {
-			return result, nil, fmt.Errorf("read the cache: %w", err)
+	release := func() {}
+	switch inside := len(parts) == 1 && start+size <= in.size; {
+	case inside && in.file != nil:
+		result.Region, kept = vfs.NewRegion(in.file.File(), start, size, nil), in
+		if err = r.options.Heavy.Load(result.Region); err != nil {
+			err = fmt.Errorf("read the cache: %w", err)
 		}
-		result.Release = func() { r.chunks.release(in) }
-		return result, in, nil
-	case start+size <= in.size && size > smallAnswer:
-		if !r.chunks.answer(in, admitted) {
-			return result, nil, errNotAdmitted
-		}
-		result.Data, result.inMemory = in.data[start:start+size:start+size], true
-		result.Release = func() {
-			r.letGo(r.chunks.sent(in))
-			r.chunks.release(in)
-		}
-		return result, in, nil
+	case inside && size > smallAnswer:
+		result.Data, kept = in.data[start:start+size:start+size], in
+		release, err = func() { r.sent(in) }, r.holdChunk(ctx, o.visit, in)
+	default:
+		release, err = func() { r.letGo(size) }, r.hold(ctx, o.visit, size)
 	}
-	holds := min(size, maxChunkBytes) // a larger batch is alone in its answer
-	if !r.hold(holds, admitted) {
-		return result, nil, errNotAdmitted
+	if err != nil {
+		return storage.RemoteReadResult{}, nil, err
 	}
-	result.inMemory = true
+	if o.claim != nil && !o.claim(int(size)) {
+		err = errAbandoned
+	} else if kept == nil {
+		result.Data, err = r.copyOf(parts, size)
+	}
+	if err != nil {
+		release()
+		return storage.RemoteReadResult{}, nil, err
+	}
+	data := result.Data
+	result.Release = func() {
+		if release(); kept == nil {
+			r.buffers.give(data)
+		} else {
+			r.chunks.release(kept)
+		}
+	}
+	return result, kept, nil
+}
+
+func (r *Reader) copyOf(parts []part, size int64) ([]byte, error) {
 	data := r.buffers.take(size)
-	result.Data, result.Release = data, func() {
-		r.buffers.give(data)
-		r.letGo(holds)
-	}
 	rest := data
 	for _, p := range parts {
 		if err := p.object.copyInto(rest[:p.size()], p.first.position); err != nil {
-			result.Release()
-			return result, nil, err
+			return nil, err
 		}
 		rest = rest[p.size():]
 	}
-	return result, nil, nil
+	return data, nil
 }
 
 // answersWait is how long a read waits while no answer is given back. A client that takes nothing loses its
@@ -80,47 +80,73 @@ const answersWait = 10 * time.Second
 var errTooMuchHeld = fmt.Errorf("responses that clients are not reading have used up the memory for remote reads "+
 	"(firn.tier.fetch.memory.bytes): %w", kafka.KafkaStorageError)
 
-// errNotAdmitted: there is no memory for one more answer.
-var errNotAdmitted = errors.New("responses have used up the memory for remote reads")
-
-// admit waits until there is memory for one more answer. Chunks that answers lie in cannot be evicted in truth, and
-// clients decide how long that is: so answers may hold as much again as the cache, and no more. Until it is known what
-// this one holds it counts as a chunk.
-func (r *Reader) admit(ctx context.Context) error {
-	waiting, cancel := watchdog.WithTimeout(ctx, answersWait)
-	defer cancel()
-	seen := r.givenBack.Load()
-	defer watchdog.Poll(waiting, func() bool {
-		before := seen
-		seen = r.givenBack.Load()
-		return seen != before
-	})()
-	stop := context.AfterFunc(r.background(), cancel)
-	defer stop()
-	if r.answers.Acquire(waiting, maxChunkBytes) != nil {
-		if ctx.Err() != nil {
-			return ctx.Err()
+// hold waits until there is memory for a response. Clients decide how long responses stay, so those have as much memory
+// again as the cache. A batch that is larger than that takes all of it.
+func (r *Reader) hold(ctx context.Context, v *visit, bytes int64) error {
+	if weight := min(bytes, r.options.MemoryBytes); !r.answers.TryAcquire(weight) {
+		v.willWait()
+		if err := r.admit(ctx, v, weight); err != nil {
+			return err
 		}
-		return errTooMuchHeld
 	}
+	r.answersMoved.Store(int64(time.Since(r.created)))
+	r.metrics.held.Add(float64(bytes))
 	return nil
 }
 
-// hold counts what an answer holds, and reports whether there is room for it. Who has been admitted has room for a
-// chunk, and gives back the rest of it.
-func (r *Reader) hold(bytes int64, admitted bool) bool {
-	if admitted {
-		r.answers.Release(maxChunkBytes - bytes)
-	} else if bytes > 0 && !r.answers.TryAcquire(bytes) {
-		return false
+// admit waits for memory until no response has come or gone for answersWait. Time in the download queue counts.
+func (r *Reader) admit(ctx context.Context, v *visit, bytes int64) error {
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.background(), cancel)()
+	r.work.Go(func() {
+		defer cancel()
+		for {
+			still := min(time.Since(v.began), time.Since(r.created)-time.Duration(r.answersMoved.Load()))
+			if still >= answersWait || retry.Sleep(waiting, answersWait-still) != nil {
+				return
+			}
+		}
+	})
+	if err := r.answers.Acquire(waiting, bytes); err == nil || ctx.Err() != nil {
+		return err
 	}
-	r.metrics.held.Add(float64(bytes))
-	return true
+	r.chunks.failQueued(errTooMuchHeld) // they would download records only to fail here too
+	return errTooMuchHeld
 }
 
-// letGo is the end of it.
+// letGo returns the memory of hold.
 func (r *Reader) letGo(bytes int64) {
 	r.metrics.held.Sub(float64(bytes))
-	r.answers.Release(bytes)
-	r.givenBack.Add(bytes)
+	r.answers.Release(min(bytes, r.options.MemoryBytes))
+	r.answersMoved.Store(int64(time.Since(r.created)))
+}
+
+// holdChunk is hold for a response that lies in a chunk. The first one holds the chunk's memory, and others share it.
+func (r *Reader) holdChunk(ctx context.Context, v *visit, in *chunk) error {
+	c := &r.chunks
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if in.answers == 0 {
+		c.mu.Unlock()
+		err := r.hold(ctx, v, in.size)
+		c.mu.Lock()
+		if err != nil {
+			return err
+		}
+		if in.answers > 0 {
+			r.letGo(in.size)
+		}
+	}
+	in.answers++
+	return nil
+}
+
+// sent returns the memory of holdChunk.
+func (r *Reader) sent(in *chunk) {
+	r.chunks.mu.Lock()
+	defer r.chunks.mu.Unlock()
+	if in.answers--; in.answers == 0 {
+		r.letGo(in.size)
+	}
 }

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,37 +17,57 @@ const (
 	// maxChunkBytes is how much is read at once. Ranges of 4 MiB reach three quarters of a store's throughput, and a
 	// reader of one record does not pay for much more than it wants.
 	maxChunkBytes = 4 << 20
-	// tailIndex is the index under which the tail of an object is kept like a chunk.
-	tailIndex = -1
+	// minChunkBytes is how much is read at once when memory is short. No smaller range has a checksum.
+	minChunkBytes = segment.DefaultChunkBytes
 	// chunkOverhead is the memory of a chunk apart from its data: its structures, and those of a decoded tail.
 	chunkOverhead = 1536
 )
 
-// chunkBytesOf is the size of an object's chunks: whole numbers of what has a checksum.
-func chunkBytesOf(tail *segment.Tail) int64 {
-	return max(maxChunkBytes/tail.ChunkBytes*tail.ChunkBytes, tail.ChunkBytes)
+// kind says which part of an object a chunk is. The disk cache stores the first two values.
+type kind int64
+
+const (
+	largeChunk     kind = iota // an aligned range of maxChunkBytes
+	smallChunk                 // an aligned range of minChunkBytes
+	tailChunk                  // the thinned tail
+	remainderChunk             // a copy of the end of a chunk, which only its stream uses
+)
+
+// bytes returns the size of the large or small chunks of an object, which is a multiple of what has a checksum.
+func (k kind) bytes(tail *segment.Tail) int64 {
+	size := int64(maxChunkBytes)
+	if k == smallChunk {
+		size = minChunkBytes
+	}
+	return max(size/tail.ChunkBytes, 1) * tail.ChunkBytes
+}
+
+// at returns the id of the large or small chunk that contains a position.
+func (k kind) at(tail *segment.Tail, position int64) chunkID {
+	return chunkID{tail.UploadID, k, position / k.bytes(tail)}
 }
 
 // chunkID names a chunk for ever, since an upload id does.
 type chunkID struct {
 	upload kafka.UUID
+	kind   kind
 	index  int64
 }
 
-func (id chunkID) cached() cache.ID { return cache.ID{Upload: id.upload, Index: id.index} }
+// cached puts the kind into the top byte of the index, so that a release without small chunks never finds one.
+func (id chunkID) cached() cache.ID {
+	return cache.ID{Upload: id.upload, Index: int64(id.kind)<<56 | id.index}
+}
 
-// chunk is a part of an object's data, or its tail. It is queued, being downloaded, in memory or in a cache file.
+// chunk is a part of an object's data, or its tail. It is being downloaded, in memory or in a cache file.
 type chunk struct {
-	id       chunkID
-	origin   cache.Origin
-	position int64 // in the data
-	cost     int64 // of memory
-	asked    time.Time
-	progress atomic.Int64 // when its download last advanced, as the time since asked
-	private  bool         // a copy that belongs to one read and is unknown to the cache
+	id             chunkID
+	origin         cache.Origin
+	position, size int64 // in the data
+	started        time.Time
+	progress       atomic.Int64 // when its download last advanced, as the time since started
 
 	ready  chan struct{} // closed when the fields of this group are final
-	size   int64
 	data   []byte
 	buffer []byte        // that data lies in
 	file   *cache.Handle // instead of data
@@ -55,300 +76,257 @@ type chunk struct {
 
 	// The fields below are guarded by chunks.mu.
 
-	source   *source       // until its download starts
-	list     *list.List    // the one queue or list that it is in, if any
-	place    *list.Element // in that list
-	owner    *flow         // is charged for it until it is idle
-	expires  time.Time     // when it becomes idle
-	arrived  time.Time
-	took     time.Duration // by its download
-	reserved bool          // its cost counts
-	loaded   bool
-	ahead    bool // it was read ahead, and nobody has asked for it yet
-	pinned   bool // a tail that counts in chunks.pinnedBytes
-	missed   bool // a consumer had to wait for it
-	urgent   bool // a look-up has asked for it
-	brief    bool // only look-ups use it, which do not come back
-	holders  int  // reads and answers
-	answers  int  // those of them that are answers in memory
+	cost    int64         // of memory
+	list    *chunkList    // nil unless its cost counts
+	place   *list.Element // in that list
+	owner   *stream       // the stream that needs it, if any
+	charged *flow         // the flow whose share it counts against, if any
+	arrived time.Time
+	loaded  bool
+	ahead   bool // it was read ahead, and nobody has asked for it yet
+	holders int  // reads, responses and writes to the disk cache
+	answers int  // those of them that are responses in memory
 }
 
-func (c *chunk) isTail() bool { return c.id.index == tailIndex }
+func (c *chunk) end() int64 { return c.position + c.size }
+
+func (c *chunk) contains(position int64) bool { return c.position <= position && position < c.end() }
+
+// inUse reports whether evicting the chunk would leave its memory uncounted. Responses have memory of their own.
+func (c *chunk) inUse() bool { return c.holders > c.answers }
+
+// chunkList is a list of chunks, the least recently used first.
+type chunkList struct {
+	list.List
+	bytes int64
+}
+
+// first returns the first chunk that is not in use and meets a condition, which may be nil.
+func (l *chunkList) first(meets func(*chunk) bool) *chunk {
+	for at := l.Front(); at != nil; at = at.Next() {
+		if next := at.Value.(*chunk); !next.inUse() && (meets == nil || meets(next)) {
+			return next
+		}
+	}
+	return nil
+}
 
 // moveTo appends a chunk to a list, or only removes it from its list if to is nil. It needs chunks.mu.
-func (c *chunk) moveTo(to *list.List) {
+func (c *chunk) moveTo(to *chunkList) {
 	if c.list == to && to != nil {
 		to.MoveToBack(c.place)
 		return
 	}
 	if c.list != nil {
 		c.list.Remove(c.place)
+		c.list.bytes -= c.cost
 	}
 	if c.list, c.place = to, nil; to != nil {
 		c.place = to.PushBack(c)
+		to.bytes += c.cost
 	}
-}
-
-// oldest returns the first chunk of a list, or nil.
-func oldest(chunks *list.List) *chunk {
-	if chunks.Len() == 0 {
-		return nil
-	}
-	return chunks.Front().Value.(*chunk)
 }
 
 // chunks is a bounded cache in memory, above the one on the disk. Memory is reserved before a download starts. An
-// evicted chunk that an answer still holds counts as the memory of that answer.
+// evicted chunk that a response still holds counts as the memory of that response.
 type chunks struct {
 	reader *Reader
 	limit  int64 // bytes
 
-	mu      sync.Mutex // guards the fields below
-	known   map[chunkID]*chunk
-	running list.List // being downloaded
-	early   list.List // read ahead and not asked for yet, by arrival
-	live    list.List // used a moment ago, by last use
-	idle    list.List // may be evicted, in this order
-	tails   list.List // by last use; a scan of data does not evict them
+	mu    sync.Mutex // guards the fields below, and all streams, flows and demands
+	known map[chunkID]*chunk
 
-	bytes        int64 // loaded or being downloaded
-	runningBytes int64
-	aheadBytes   int64 // queued, running or early, and not asked for yet
-	tailBytes    int64 // loaded
-	pinnedBytes  int64 // of tails that were downloaded for reads which are still in progress
+	running    chunkList // being downloaded
+	needed     chunkList // data of active streams
+	yielding   chunkList // data of stopped streams
+	idle       chunkList // data that no stream needs
+	remainders chunkList
+	tails      chunkList // of streams
+	idleTails  chunkList // a scan of data does not evict them
 
-	flows     map[any]*flow // those that own chunks
-	active    []*flow       // those with queued or running downloads, in the order of their turns
-	timer     *time.Timer   // calls dispatch when a chunk becomes idle
-	succeeded time.Time     // when the last download arrived
-	stopped   bool
+	streams map[kafka.TopicIDPartition][]*stream // the oldest first
+	active  list.List                            // of *stream
+	flows   map[any]*flow                        // those with active streams
+	busy    []*flow                              // those with queued or running downloads, in the order of their turns
+
+	sequence   int64       // the last number that was given to a place in a queue or to a remainder
+	timer      *time.Timer // calls sweep while streams are active
+	succeeded  time.Time   // when the last download arrived
+	overflowed time.Time   // when an active stream last lost its remainder or its tail
+	spills     int         // chunks that are being moved to the disk cache
+	spilled    time.Time   // when the last of those began
+	stopped    bool
 }
 
 func (c *chunks) init(reader *Reader, limit int64) {
 	c.reader, c.limit = reader, limit
-	c.known, c.flows = map[chunkID]*chunk{}, map[any]*flow{}
+	c.known, c.flows, c.streams = map[chunkID]*chunk{}, map[any]*flow{}, map[kafka.TopicIDPartition][]*stream{}
 }
 
-// acquire returns a chunk, which the caller waits for and releases. It queues the download if there is none.
-func (c *chunks) acquire(o *object, index int64) *chunk {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	wanted, found := c.known[chunkID{o.entry.UploadID, index}]
-	if !found {
-		wanted = newChunk(o, index)
-		wanted.brief = o.lookUp
-		c.known[wanted.id] = wanted
+// committed returns the memory that a download cannot simply take. It needs mu.
+func (c *chunks) committed() int64 {
+	return c.running.bytes + c.needed.bytes + c.yielding.bytes + c.remainders.bytes + c.tails.bytes
+}
+
+// bytes returns the memory of all chunks. It needs mu.
+func (c *chunks) bytes() int64 { return c.committed() + c.idle.bytes + c.idleTails.bytes }
+
+// nextNumber needs mu.
+func (c *chunks) nextNumber() int64 {
+	c.sequence++
+	return c.sequence
+}
+
+// assign gives a chunk in memory to a stream, or to none, and moves it to the list that follows from that. It needs mu.
+func (c *chunks) assign(k *chunk, to *stream) {
+	if k.charged != nil {
+		k.charged.bytes -= k.cost
+		k.charged = nil
 	}
-	c.take(o, wanted, found)
-	if !found && !wanted.isTail() {
-		if file := c.reader.options.Cache.Get(wanted.id.cached()); file != nil {
-			from := wanted.source
-			wanted.source = nil
-			c.reader.work.Go(func() { c.open(wanted, file, from, o.flow) })
+	if from := k.owner; from != to {
+		if k.owner = to; to != nil {
+			to.chunks = append(to.chunks, k)
+		}
+		if from != nil {
+			from.chunks = without(from.chunks, k)
+			c.stopIfDone(from)
 		}
 	}
-	if wanted.source != nil || wanted.list == &c.running {
-		wanted.missed = wanted.missed || !o.lookUp
+	k.moveTo(c.listOf(k))
+	if to != nil && to.flow != nil && (k.list == &c.running || k.list == &c.needed) {
+		k.charged = to.flow
+		k.charged.bytes += k.cost
 	}
-	if wanted.source != nil && o.admitted {
-		c.prefer(wanted, o.flow)
-	} else if wanted.source != nil {
-		c.demand(wanted, o.flow)
-	}
-	return wanted
 }
 
-func newChunk(o *object, index int64) *chunk {
-	next := &chunk{
-		id: chunkID{o.entry.UploadID, index}, asked: time.Now(), ready: make(chan struct{}),
-		origin: cache.Origin{Partition: o.partition, EndOffset: o.entry.EndOffset},
-		source: &source{remoteSegment: o.remoteSegment, tail: o.tail},
-	}
+func (c *chunks) listOf(k *chunk) *chunkList {
 	switch {
-	case index == tailIndex:
-		next.cost = int64(o.entry.TailBytes)
-	case o.tail == nil:
-		next.size, next.cost = o.entry.DataBytes, capacityFor(o.entry.UnpackedBytes())
-	default:
-		next.position, next.size = index*o.chunkBytes, o.chunkSize(index)
-		next.cost = capacityFor(next.size)
+	case !k.loaded:
+		return &c.running
+	case k.id.kind == remainderChunk:
+		return &c.remainders
+	case k.id.kind == tailChunk && k.owner == nil:
+		return &c.idleTails
+	case k.id.kind == tailChunk:
+		return &c.tails
+	case k.owner == nil:
+		return &c.idle
+	case k.owner.flow == nil:
+		return &c.yielding
 	}
-	if index == 0 && isSmall(o.entry) {
-		next.cost += int64(o.entry.TailBytes)
-	}
-	next.cost += chunkOverhead
-	return next
+	return &c.needed
 }
 
-// peek is acquire for a caller that does not wait. It returns nil if the chunk is not loaded.
-func (c *chunks) peek(o *object, index int64) *chunk {
+// without removes an item from a slice that has it.
+func without[T comparable](items []T, item T) []T {
+	i := slices.Index(items, item)
+	return slices.Delete(items, i, i+1)
+}
+
+// tailOf returns the chunk that has or will have the tail of an object, or nil. It needs mu.
+func (c *chunks) tailOf(in remoteSegment) *chunk {
+	whole, tail := c.known[in.firstID()], c.known[in.tailID()]
+	if whole != nil && whole.list != nil && isSmall(in.entry) && (whole.loaded || tail == nil) {
+		return whole
+	}
+	return tail
+}
+
+// find returns the chunk that has or will have the data at a position, or nil. It needs mu.
+func (c *chunks) find(s *stream, tail *segment.Tail, position int64) *chunk {
+	large, small := c.known[largeChunk.at(tail, position)], c.known[smallChunk.at(tail, position)]
+	switch rest := s.remainder; {
+	case rest != nil && rest.id.upload == tail.UploadID && rest.contains(position):
+		return rest
+	case large == nil || !large.loaded && small != nil:
+		return small
+	}
+	return large
+}
+
+// peek returns the chunk with the data at a position, or the tail of an object that has none yet. It returns nil if
+// that is not loaded. The caller releases it.
+func (c *chunks) peek(o *object, position int64) (found *chunk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known, found := c.known[chunkID{o.entry.UploadID, index}]
-	if !found || !known.loaded {
+	if o.tail == nil {
+		found = c.tailOf(o.remoteSegment)
+	} else {
+		found = c.find(o.stream, o.tail, position)
+	}
+	if found == nil || !found.loaded {
 		return nil
 	}
-	c.take(o, known, true)
-	return known
+	c.hit(found)
+	c.hold(found, o.stream)
+	return found
 }
 
-// take needs mu.
-func (c *chunks) take(o *object, wanted *chunk, hit bool) {
-	wanted.holders++
-	wanted.urgent = wanted.urgent || o.lookUp
-	wanted.brief = o.lookUp && (wanted.brief || wanted.list == &c.idle)
-	c.notAhead(wanted)
-	if hit && !wanted.isTail() {
+func (c *chunks) hit(found *chunk) {
+	if found.id.kind <= smallChunk {
 		c.reader.metrics.hits.Inc()
 	}
-	if wanted.loaded && wanted.list != nil {
-		if wanted.owner == nil && !wanted.isTail() {
-			c.own(wanted, o.flow)
-		}
-		c.place(wanted)
+}
+
+// hold lets a read of a stream use a chunk until release. It needs mu.
+func (c *chunks) hold(k *chunk, s *stream) {
+	k.holders++
+	k.ahead = false
+	if k.list != nil && (!s.lookUp || k.owner == nil) {
+		c.assign(k, s)
+	}
+}
+
+// keep gives a chunk to a stream that will need it, unless another active stream has it. It needs mu.
+func (c *chunks) keep(k *chunk, s *stream) {
+	if k.list != nil && (k.owner == nil || k.owner.flow == nil && !s.lookUp) {
+		c.assign(k, s)
 	}
 }
 
 func (c *chunks) release(held *chunk) {
-	if held.private {
-		return
-	}
 	c.mu.Lock()
 	held.holders--
 	invariant.Check(held.holders >= 0, "chunk %d of upload %s is released more often than acquired",
 		held.id.index, held.id.upload)
-	if held.holders == 0 {
-		c.unused(held)
+	closeFile := held.holders == 0 && held.loaded && held.file != nil
+	if closeFile {
+		delete(c.known, held.id)
 	}
-	idle := c.idleFile(held)
+	c.recycle(held)
 	c.mu.Unlock()
-	if idle != nil {
-		idle.Release()
+	if closeFile {
+		held.file.Release()
 	}
 }
 
-// unused is called when the last holder has released a chunk. It needs mu.
-func (c *chunks) unused(old *chunk) {
-	switch {
-	case old.ahead:
-	case old.source != nil: // nobody wants the queued download any more
-		c.forget(old)
-		c.dispatch()
-	case !old.loaded:
-	case old.list == nil:
-		c.recycle(old)
-	case old.isTail() && old.owner != nil:
-		c.disown(old)
-		c.dispatch()
-	case old.brief && old.list == &c.live:
-		c.retire(old)
-		c.dispatch()
-	}
-}
-
-// recycle gives back the memory of a chunk that is evicted, and that nobody holds. It needs mu.
+// recycle returns the memory of a chunk if it is evicted and nobody holds it. It needs mu.
 func (c *chunks) recycle(old *chunk) {
-	if old.loaded && old.holders == 0 {
+	if old.list == nil && old.holders == 0 {
 		c.reader.buffers.give(old.buffer)
 		old.data, old.buffer = nil, nil
 	}
 }
 
-// idleFile forgets a chunk in a file that nobody holds any more, and returns the file for being given back; nil if it
-// is none. It needs mu.
-func (c *chunks) idleFile(held *chunk) *cache.Handle {
-	if !held.loaded || held.file == nil || held.holders > 0 {
-		return nil
+// retire ends a stream's need for a chunk. It needs mu.
+func (c *chunks) retire(old *chunk) {
+	if old.id.kind == remainderChunk {
+		c.evict(old)
+	} else {
+		c.assign(old, nil)
 	}
-	delete(c.known, held.id)
-	return held.file
 }
 
-// answer counts one more answer that lies in a chunk, if there is room for what it holds: the first one holds the
-// chunk's memory, others nothing more.
-func (c *chunks) answer(in *chunk, admitted bool) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	bytes := int64(0)
-	if in.answers == 0 {
-		bytes = in.size
-	}
-	if !c.reader.hold(bytes, admitted) {
-		return false
-	}
-	in.answers++
-	return true
-}
-
-// sent is the end of such an answer, and tells how much memory is held no longer.
-func (c *chunks) sent(in *chunk) (bytes int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if in.answers--; in.answers == 0 {
-		return in.size
-	}
-	return 0
-}
-
-// has reports whether a chunk is in memory or on its way.
-func (c *chunks) has(id chunkID) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.known[id] != nil
-}
-
-// readAhead queues a download that nobody waits for yet. It returns false if the flow, or all flows together, have used
-// up their memory for that.
-func (c *chunks) readAhead(o *object, index int64, plan plan) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	id := chunkID{o.entry.UploadID, index}
-	if c.known[id] != nil || c.reader.options.Cache.Has(id.cached()) {
-		return true
-	}
-	next := newChunk(o, index)
-	c.expire(next.asked)
-	if f := c.flows[o.flow]; c.aheadBytes+next.cost > aheadLimit(c.limit) ||
-		f != nil && f.aheadBytes > 0 && f.aheadBytes+next.cost > plan.flowBytes {
-		return false
-	}
-	c.known[id] = next
-	next.ahead, next.source.inHalves = true, plan.inHalves
-	c.own(next, o.flow)
-	c.enqueue(next, &next.owner.ahead)
-	return true
-}
-
-// notAhead ends the time for which a chunk counts as read ahead. It needs mu.
-func (c *chunks) notAhead(wanted *chunk) {
-	if wanted.ahead && wanted.owner != nil {
-		c.aheadBytes -= wanted.cost
-		wanted.owner.aheadBytes -= wanted.cost
-	}
-	wanted.ahead = false
-}
-
-// forget removes a chunk from the cache, in whatever state it is. It needs mu.
-func (c *chunks) forget(gone *chunk) {
-	delete(c.known, gone.id)
-	gone.moveTo(nil)
-	c.disown(gone)
-	if gone.reserved {
-		gone.reserved = false
-		c.bytes -= gone.cost
-		c.reader.metrics.cached.Set(float64(c.bytes))
-	}
-	gone.source = nil
-}
-
-// evict removes a loaded chunk. It needs mu.
+// evict removes a chunk that is loaded, or whose download has failed. It needs mu.
 func (c *chunks) evict(old *chunk) {
-	if old.isTail() {
-		c.tailBytes -= old.cost
-	} else if old.ahead {
+	if old.ahead && old.loaded && old.id.kind != tailChunk {
 		c.reader.metrics.wasted.Inc()
 	}
-	c.forget(old)
-	old.ahead = false
+	if old.owner != nil && old.owner.remainder == old {
+		old.owner.remainder = nil
+	}
+	delete(c.known, old.id)
+	c.assign(old, nil)
+	old.moveTo(nil)
 	c.recycle(old)
 }

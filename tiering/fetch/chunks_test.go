@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"sync"
 	"testing"
@@ -65,9 +66,14 @@ func TestMemoryIsBounded(t *testing.T) {
 					}
 					offset = result.NextOffset
 					reader.chunks.mu.Lock()
-					bytes, ahead := reader.chunks.bytes, reader.chunks.aheadBytes
+					bytes, ahead := reader.chunks.bytes(), int64(0)
+					for _, known := range reader.chunks.known {
+						if known.ahead {
+							ahead += known.cost
+						}
+					}
 					reader.chunks.mu.Unlock()
-					if bytes > limit || ahead > aheadLimit(limit) {
+					if bytes > limit || ahead > sharedBytes(limit) {
 						t.Errorf("%d bytes of chunks, %d of them read ahead", bytes, ahead)
 					}
 					result.Release()
@@ -82,11 +88,11 @@ func TestMemoryIsBounded(t *testing.T) {
 		for _, known := range reader.chunks.known {
 			sum += known.cost
 		}
-		if sum != reader.chunks.bytes {
-			t.Errorf("%d bytes are in the books, %d in the cache", reader.chunks.bytes, sum)
+		if sum != reader.chunks.bytes() {
+			t.Errorf("%d bytes are in the books, %d in the cache", reader.chunks.bytes(), sum)
 		}
-		if r.mostGet > 7 { // 28 MiB for chunks of 4 MiB
-			t.Errorf("%d requests at a time", r.mostGet)
+		if r.mostBytes > 28*mib {
+			t.Errorf("requests for %d bytes at a time", r.mostBytes)
 		}
 	})
 }
@@ -141,6 +147,8 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 	r := newRemote(t)
 	const room = 16 * mib
 	reader := r.reader(func(o *Options) { o.MemoryBytes = room })
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
 	in := &chunk{size: 4 * mib}
 	free := func() int64 {
 		left := int64(0)
@@ -156,7 +164,7 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 	for range 8 {
 		wait.Go(func() {
 			for range 50_000 {
-				if reader.chunks.answer(in, false) {
+				if reader.holdChunk(ended, &visit{}, in) == nil {
 					t.Error("there is room where there is none")
 					return
 				}
@@ -166,7 +174,7 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 	wait.Wait()
 	reader.answers.Release(14 * mib)
 	for range 2 {
-		if !reader.chunks.answer(in, false) {
+		if reader.holdChunk(ended, &visit{}, in) != nil {
 			t.Error("there is no room where there is some")
 		}
 	}
@@ -174,7 +182,7 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 		t.Errorf("%d of %d bytes are free while a chunk is sent twice", left, room)
 	}
 	for range 2 {
-		reader.letGo(reader.chunks.sent(in))
+		reader.sent(in)
 	}
 	if left := free(); left != room || r.metric("firn_tier_fetch_held_bytes") != 0 {
 		t.Errorf("%d of %d bytes are free in the end", left, room)

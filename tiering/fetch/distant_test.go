@@ -245,8 +245,8 @@ func TestAHundredConsumersStayWithinTheMemory(t *testing.T) {
 					consume(t, reader, i, i*each, (i+1)*each, func() {
 						reader.chunks.mu.Lock()
 						defer reader.chunks.mu.Unlock()
-						if c := &reader.chunks; c.bytes > limit || int64(c.idle.Len()+c.tails.Len()) > limit/1000 {
-							t.Errorf("%s: %d bytes in %d chunks", name, c.bytes, len(c.known))
+						if c := &reader.chunks; c.bytes() > limit || int64(c.idle.Len()+c.idleTails.Len()) > limit/1000 {
+							t.Errorf("%s: %d bytes in %d chunks", name, c.bytes(), len(c.known))
 						}
 					})
 				})
@@ -254,9 +254,8 @@ func TestAHundredConsumersStayWithinTheMemory(t *testing.T) {
 			consumers.Wait()
 			time.Sleep(time.Minute)
 			reader.Drop(reader.Objects())
-			if c := &reader.chunks; c.bytes != 0 || c.aheadBytes != 0 || c.pinnedBytes != 0 || len(c.flows) != 0 {
-				t.Errorf("%s: left are %d bytes, %d read ahead, %d of tails, %d flows", name, c.bytes, c.aheadBytes,
-					c.pinnedBytes, len(c.flows))
+			if c := &reader.chunks; c.bytes() != 0 || c.active.Len() != 0 || len(c.flows) != 0 {
+				t.Errorf("%s: left are %d bytes, %d streams, %d flows", name, c.bytes(), c.active.Len(), len(c.flows))
 			}
 		})
 	}
@@ -337,7 +336,7 @@ func TestABatchAcrossChunksNeedsRoomForOnlyOne(t *testing.T) {
 		must(t, err)
 		defer result.Release()
 		took := time.Since(began)
-		if len(result.Data) < 9*mib || !bytes.HasSuffix(r.data[0], result.Data) || took >= liveFor {
+		if len(result.Data) < 9*mib || !bytes.HasSuffix(r.data[0], result.Data) || took >= sweepEvery {
 			t.Errorf("%d bytes after %v", len(result.Data), took)
 		}
 	})

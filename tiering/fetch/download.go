@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -39,60 +38,70 @@ func isSmall(entry command.SegmentEntry) bool {
 		entry.ObjectBytes > int64(entry.TailBytes) && entry.ObjectBytes <= entry.UnpackedBytes()
 }
 
-// open takes a chunk from the disk, or from the bucket if the file is no good.
-func (c *chunks) open(next *chunk, file *cache.Handle, from *source, flow any) {
-	if err := file.Open(); err != nil {
-		file.Release()
-		c.reader.options.Logger.Warn("dropping cache file", "err", err)
+// errBadFile makes a read ask for a chunk again, which then comes from the bucket.
+var errBadFile = errors.New("the file of the disk cache is unusable")
+
+// startOpen opens the cache file of a held chunk and releases it. It returns false if the file is gone. It needs mu.
+func (c *chunks) startOpen(next *chunk) bool {
+	file := c.reader.options.Cache.Get(next.id.cached())
+	if file == nil {
+		return false
+	}
+	c.reader.work.Go(func() {
+		defer c.release(next)
+		err := file.Open()
+		if err != nil {
+			file.Release()
+			c.reader.options.Logger.Warn("dropping cache file", "err", err)
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		next.source = from
-		c.demand(next, flow)
-		return
+		if err != nil {
+			next.err = errBadFile
+			delete(c.known, next.id)
+		} else {
+			next.file, next.loaded, next.arrived = file, true, time.Now()
+		}
+		close(next.ready)
+	})
+	return true
+}
+
+// startDownload downloads a held chunk for a demand and releases it. It needs mu.
+func (c *chunks) startDownload(next *chunk, d *demand, tail *segment.Tail) {
+	f, from := d.stream.flow, &source{remoteSegment: d.remoteSegment, tail: tail, inHalves: d.inHalves}
+	f.running++
+	c.assign(next, d.stream)
+	if !d.isAhead() && next.id.kind != tailChunk {
+		c.reader.options.Cache.Missed()
 	}
-	c.mu.Lock()
-	next.file, next.loaded = file, true
-	idle := c.idleFile(next) // whoever wanted it has left
-	close(next.ready)
-	c.mu.Unlock()
-	if idle != nil {
-		idle.Release()
-	}
+	c.reader.work.Go(func() { c.fetch(next, from, f) })
 }
 
 // fetch downloads a chunk. The disk cache gets it after those who wait for it. The download does not end with the read
 // that asked for it, because the next one will want it too.
-func (c *chunks) fetch(next *chunk, from *source, flow any) {
-	began, size := time.Now(), next.size
-	ctx := watchdog.OnProgress(objectstore.WithFlow(c.reader.background(), flow), func() {
-		next.progress.Store(int64(time.Since(next.asked)))
+func (c *chunks) fetch(next *chunk, from *source, f *flow) {
+	ctx := watchdog.OnProgress(objectstore.WithFlow(c.reader.background(), f.key), func() {
+		next.progress.Store(int64(time.Since(next.started)))
 	})
 	ctx, cancel := watchdog.WithTimeout(ctx, downloadDeadline)
 	var keep *cache.Reservation
-	if next.isTail() {
+	if next.id.kind == tailChunk {
 		next.tail, next.err = c.downloadTail(ctx, from)
 	} else {
-		keep = c.reader.options.Cache.Reserve(next.id.cached(), size)
+		keep = c.reader.options.Cache.Reserve(next.id.cached(), next.size)
 		next.err = c.download(ctx, next, from)
 	}
 	cancel()
-	c.settle(next, from.entry, began)
-	if next.err != nil || next.size != size {
+	c.settle(next, f)
+	if next.err != nil {
 		keep.Cancel()
 	} else if keep.Fill(next.data, next.origin) {
-		c.written(next)
+		c.mu.Lock()
+		c.stored(next, true)
+		c.mu.Unlock()
 	}
 	c.release(next)
-}
-
-// written lets a chunk leave memory before all others: the disk has it.
-func (c *chunks) written(next *chunk) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.retire(next); next.list == &c.idle {
-		c.idle.MoveToFront(next.place)
-	}
-	c.dispatch()
 }
 
 func (c *chunks) downloadTail(ctx context.Context, from *source) (*segment.Tail, error) {
@@ -104,7 +113,7 @@ func (c *chunks) downloadTail(ctx context.Context, from *source) (*segment.Tail,
 	if err != nil {
 		return nil, err
 	}
-	return tail, from.checkRange(tail)
+	return tail.Thin(), from.checkRange(tail)
 }
 
 func (s *source) checkRange(tail *segment.Tail) error {
@@ -134,7 +143,7 @@ func (c *chunks) download(ctx context.Context, next *chunk, from *source) error 
 		if corrupt || from.tail == nil && errors.Is(err, io.ErrUnexpectedEOF) {
 			c.reader.metrics.corrupt.Inc()
 		}
-		return fmt.Errorf("chunk %d of %s: %w", next.id.index, from.key, err)
+		return fmt.Errorf("chunk %d of %s: %w", next.position/maxChunkBytes, from.key, err)
 	}
 }
 
@@ -145,11 +154,7 @@ func (c *chunks) readWhole(ctx context.Context, next *chunk, from *source) error
 	if err != nil {
 		return err
 	}
-	// The tail outlives the buffer.
-	tail.OffsetIndex, tail.TimeIndex = bytes.Clone(tail.OffsetIndex), bytes.Clone(tail.TimeIndex)
-	tail.ProducerSnapshot = bytes.Clone(tail.ProducerSnapshot)
-	next.size = min(next.size, chunkBytesOf(tail))
-	next.data, next.tail = data[:next.size], tail
+	next.data, next.tail = data, tail.Thin()
 	return from.checkRange(tail)
 }
 
@@ -158,7 +163,7 @@ func (c *chunks) readChunk(ctx context.Context, next *chunk, from *source) error
 		c.reader.metrics.gets.WithLabelValues("chunk").Inc()
 		return c.reader.codec.Read(ctx, c.reader.bucket, from.key, from.tail, next.position+start, next.data[start:end])
 	}
-	if next.data = next.buffer; isSmall(from.entry) && next.id.index == 0 {
+	if next.data = next.buffer; isSmall(from.entry) && next.id == from.firstID() {
 		next.tail = from.tail
 	}
 	half := next.size / 2 / from.tail.ChunkBytes * from.tail.ChunkBytes
@@ -173,62 +178,39 @@ func (c *chunks) readChunk(ctx context.Context, next *chunk, from *source) error
 	return cmp.Or(err, secondErr)
 }
 
-// settle takes in what has arrived, or forgets what has failed so that the next reader tries again. The caller releases
-// the chunk.
-func (c *chunks) settle(arrived *chunk, entry command.SegmentEntry, began time.Time) {
+// settle takes in what has arrived, or forgets what has failed so that the next reader tries again.
+func (c *chunks) settle(arrived *chunk, f *flow) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.dispatch()
 	defer close(arrived.ready) // under the lock, so that a loaded chunk is always ready
-	arrived.owner.running--
-	c.runningBytes -= arrived.cost
-	arrived.holders++
+	f.running--
 	if arrived.err != nil {
-		c.forget(arrived)
+		c.evict(arrived)
 		return
 	}
 	c.succeeded = time.Now()
-	arrived.loaded, arrived.arrived, arrived.took = true, c.succeeded, c.succeeded.Sub(began)
-	c.place(arrived)
-	if arrived.isTail() {
-		c.notAhead(arrived)
-		c.tailBytes += arrived.cost
-	} else if id := (chunkID{arrived.id.upload, tailIndex}); arrived.tail != nil && c.known[id] == nil {
-		// The tail also serves the chunk when that is only on the disk.
-		tail := &chunk{
-			id: id, origin: arrived.origin, cost: int64(entry.TailBytes) + chunkOverhead, ready: arrived.ready,
-			tail: arrived.tail, loaded: true, reserved: true, asked: arrived.asked,
-		}
+	arrived.loaded, arrived.arrived = true, c.succeeded
+	c.assign(arrived, arrived.owner)
+	tail, id := arrived, chunkID{arrived.id.upload, tailChunk, 0}
+	if arrived.tail != nil && c.known[id] == nil { // the tail also serves the chunk when that is only on the disk
+		tail = &chunk{id: id, origin: arrived.origin, ready: arrived.ready, tail: arrived.tail, loaded: true}
 		c.known[id] = tail
-		c.place(tail)
-		c.tailBytes += tail.cost
-		c.bytes += tail.cost
 	}
-	c.trimTails()
-	for c.bytes > c.limit && c.idle.Len() > 0 {
-		c.evict(oldest(&c.idle))
-	}
-	for c.bytes > c.limit && c.tails.Len() > 0 && oldest(&c.tails).holders == 0 {
-		c.evict(oldest(&c.tails))
-	}
-	c.reader.metrics.cached.Set(float64(c.bytes))
-}
-
-func (c *chunk) isReady() bool {
-	select {
-	case <-c.ready:
-		return true
-	default:
-		return false
+	if tail.id == id {
+		tail.moveTo(nil)
+		tail.cost = tail.tail.MemoryBytes() + chunkOverhead
+		c.assign(tail, tail.owner)
 	}
 }
 
-// wait waits until a chunk is ready. It fails if the store hangs, but not because the download is queued or slow.
-func (c *chunks) wait(ctx context.Context, wanted *chunk) error {
-	for since := wanted.asked; ; {
-		err := objectstore.Await(ctx, wanted.ready, since)
+// await waits for a queued demand, or for the chunk wanted. It fails if the store hangs, but not because a download is
+// queued or slow.
+func (c *chunks) await(ctx context.Context, done <-chan struct{}, wanted *chunk, since time.Time) error {
+	for {
+		err := objectstore.Await(ctx, done, since)
 		if err == nil {
-			return wanted.err
+			return nil
 		}
 		if since = c.silentSince(wanted); ctx.Err() != nil || time.Since(since) >= objectstore.StalledAfter {
 			return err
@@ -244,7 +226,7 @@ func (c *chunks) silentSince(wanted *chunk) time.Time {
 	since := time.Now()
 	for at := c.running.Front(); at != nil; at = at.Next() {
 		running := at.Value.(*chunk)
-		silent := running.asked.Add(time.Duration(running.progress.Load()))
+		silent := running.started.Add(time.Duration(running.progress.Load()))
 		if running != wanted && silent.Before(c.succeeded) {
 			silent = c.succeeded
 		}

@@ -1,210 +1,208 @@
 package fetch
 
 import (
-	"container/list"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
+// aheadTickets puts read-ahead behind all reads of its flow.
+const aheadTickets = 1 << 62
+
 // flow is one consumer or look-up, as in objectstore.WithFlow. The store's scheduler shares the requests between flows,
 // and dispatch shares the memory. Its fields are guarded by chunks.mu.
 type flow struct {
-	key any
-	// The queued downloads, in the order of their priority. A read waits for those of all but the last.
-	preferred, demanded, tails, ahead list.List
+	key     any
+	queue   []*demand // by ticket
+	streams int       // that are active
+	waiters int       // of those streams
+	running int       // downloads
+	bytes   int64     // of the data that its streams need, and of their downloads
+	busy    bool      // it is in chunks.busy
 
-	chunks      int // that it owns
-	running     int
-	bytes       int64 // reserved for the chunks that it owns
-	aheadBytes  int64
-	pinnedBytes int64
-	active      bool
+	blocked bool    // its latest fetch has no records yet
+	urgent  *stream // whose read is going to end that
+	used    time.Time
+	served  time.Time // when it last got records
 }
 
-func (f *flow) waiting() int { return f.preferred.Len() + f.demanded.Len() + f.tails.Len() }
+// priority says which memory a download may use. Higher ones go first.
+type priority int
 
-// own charges a flow for a chunk. It needs mu.
-func (c *chunks) own(next *chunk, key any) {
-	f := c.flows[key]
-	if f == nil {
-		f = &flow{key: key}
-		c.flows[key] = f
-	}
-	next.owner = f
-	c.charge(next, 1)
+const (
+	// withinShare is for records that a consumer will want later.
+	withinShare priority = iota
+	// urgent is for one read of a consumer that has no records at all. It may exceed the share and use the reserve.
+	urgent
+	// lookingUp is for look-ups within lookUpShare. They may also take the chunks of consumers.
+	lookingUp
+)
+
+// candidate is the next demand of a flow.
+type candidate struct {
+	*demand
+	priority priority
 }
 
-// disown ends the charge for a chunk, if there is one. It needs mu.
-func (c *chunks) disown(old *chunk) {
-	if old.owner == nil {
-		return
+// waitingSince returns since when the consumer has waited for it without getting any records.
+func (c candidate) waitingSince() time.Time {
+	if served := c.stream.flow.served; served.After(c.asked) && !c.awaited {
+		return served
 	}
-	c.charge(old, -1)
-	if old.owner.chunks == 0 {
-		delete(c.flows, old.owner.key)
-	}
-	old.owner, old.pinned = nil, false
+	return c.asked
 }
 
-func (c *chunks) charge(owned *chunk, sign int) {
-	f, cost := owned.owner, int64(sign)*owned.cost
-	f.chunks += sign
-	if owned.reserved {
-		f.bytes += cost
+func (c candidate) goesBefore(other candidate) bool {
+	switch {
+	case c.priority != other.priority:
+		return c.priority > other.priority
+	case c.priority == urgent:
+		return c.waitingSince().Before(other.waitingSince())
 	}
-	if owned.ahead {
-		f.aheadBytes += cost
-		c.aheadBytes += cost
-	}
-	if owned.pinned {
-		f.pinnedBytes += cost
-		c.pinnedBytes += cost
-	}
+	return c.stream.flow.bytes < other.stream.flow.bytes
 }
 
-// demand queues a download that a read waits for. If several flows want it, it goes to the shortest queue. It needs mu.
-func (c *chunks) demand(wanted *chunk, key any) {
-	if was := wanted.owner; was != nil && wanted.list != &was.ahead {
-		if f := c.flows[key]; wanted.list == &was.preferred || f != nil && f.waiting()+1 >= was.waiting() {
-			return
-		}
+// share returns the memory to which each flow is entitled. It needs mu.
+func (c *chunks) share() int64 { return sharedBytes(c.limit) / int64(max(len(c.flows), 1)) }
+
+// kindFor returns the kind of chunk that an active stream downloads. A large one needs room for the next one too. It
+// needs mu.
+func (c *chunks) kindFor(s *stream) kind {
+	if s.lookUp || c.active.Len() == 1 || c.share()/int64(s.flow.streams) >= 2*maxChunkBytes {
+		return largeChunk
 	}
-	c.disown(wanted)
-	c.own(wanted, key)
-	if wanted.isTail() {
-		c.enqueue(wanted, &wanted.owner.tails)
-	} else {
-		c.enqueue(wanted, &wanted.owner.demanded)
+	return smallChunk
+}
+
+// enqueue adds a demand of an active stream to the queue of its flow. It needs mu.
+func (c *chunks) enqueue(d *demand, ticket int64) {
+	f := d.stream.flow
+	d.ticket, d.stream.demands = ticket, append(d.stream.demands, d)
+	f.queue = slices.Insert(f.queue, sort.Search(len(f.queue), func(i int) bool { return f.queue[i].ticket > ticket }), d)
+	if !f.busy {
+		f.busy, c.busy = true, append(c.busy, f)
 	}
 }
 
-// prefer queues a download ahead of those of all consumers. It needs mu.
-func (c *chunks) prefer(wanted *chunk, key any) {
-	c.disown(wanted)
-	c.own(wanted, key)
-	c.enqueue(wanted, &wanted.owner.preferred)
-}
-
-// enqueue needs mu.
-func (c *chunks) enqueue(next *chunk, queue *list.List) {
-	next.moveTo(queue)
-	if f := next.owner; !f.active {
-		f.active = true
-		c.active = append(c.active, f)
+// finish takes a demand out of the queue, and wakes its read. It needs mu.
+func (c *chunks) finish(d *demand, err error) {
+	s := d.stream
+	s.demands, s.flow.queue = without(s.demands, d), without(s.flow.queue, d)
+	if !d.isAhead() {
+		d.err = err
+		close(d.done)
 	}
-	c.dispatch()
 }
 
-// dispatch starts the queued downloads that there is memory for. The flow with the least memory goes first, and the
-// others wait while it does, so that a large download is not overtaken for ever. It needs mu.
+// dispatch starts the queued downloads that there is memory for. The others wait for the one whose turn it is, so that
+// a large batch is not overtaken for ever. It needs mu.
 func (c *chunks) dispatch() {
-	for len(c.active) > 0 {
-		now := time.Now()
-		expiry := c.expire(now)
+	defer c.trim()
+	for now := time.Now(); ; {
 		next := c.choose(now)
-		switch {
-		case next == nil:
-			return
-		case c.stopped:
-			c.forget(next)
-			next.err = errStopped
-			close(next.ready)
-		case c.makeRoom(next):
-			c.start(next, now)
-		default:
-			c.dispatchAt(expiry)
+		if next.demand == nil {
 			return
 		}
+		p, f := c.planFor(next.demand), next.stream.flow
+		for _, k := range p.present {
+			c.keep(k, next.stream)
+		}
+		if !c.fits(next, p) {
+			if victim := c.victim(next, p, now); victim != nil && c.displace(victim, next.priority, now) {
+				continue
+			}
+			if !c.runsAlone(next, p) {
+				return
+			}
+		}
+		if next.priority == urgent {
+			f.urgent = next.stream
+		}
+		c.busy = append(without(c.busy, f), f)
+		c.grant(next.demand, p)
 	}
 }
 
-// choose returns the download whose turn it is, or nil. It needs mu.
-func (c *chunks) choose(now time.Time) (best *chunk) {
-	c.active = slices.DeleteFunc(c.active, func(f *flow) bool {
-		for f.ahead.Len() > 0 && now.Sub(oldest(&f.ahead).asked) > aheadFor {
-			c.forget(oldest(&f.ahead))
+// choose returns the demand whose turn it is, if any. It needs mu.
+func (c *chunks) choose(now time.Time) (best candidate) {
+	c.busy = slices.DeleteFunc(c.busy, func(f *flow) bool {
+		for c.stopped && len(f.queue) > 0 {
+			c.finish(f.queue[0], errStopped)
 		}
-		f.active = f.running+f.waiting()+f.ahead.Len() > 0
-		return !f.active
+		f.busy = f.running+len(f.queue) > 0
+		return !f.busy
 	})
-	// Together the flows offer twice what the store takes, so that its scheduler has a choice.
-	// A look-up is exempt, because flows that wait for memory leave their shares unused.
-	share, most := max(2*objectstore.MaxRequests/max(len(c.active), 1), 1), c.reader.bucket.requests()
-	var least int64
-	for _, f := range c.active {
-		next := c.nextOf(f)
-		if next == nil || f.running >= most {
-			continue
-		}
-		rank := f.bytes
-		switch {
-		case c.goesFirst(next):
-			rank = -2
-		case next.list == &f.preferred:
-			rank = -1
-		case f.running >= share:
-			continue
-		}
-		if best == nil || rank < least {
-			best, least = next, rank
+	for _, f := range c.busy {
+		if next := c.nextOf(f, now); next.demand != nil && (best.demand == nil || next.goesBefore(best)) {
+			best = next
 		}
 	}
 	return best
 }
 
-// nextOf returns the next download of a flow, or nil. A read keeps its tail while it waits for data, so only as many
-// reads get theirs as the share of the tails allows. It needs mu.
-func (c *chunks) nextOf(f *flow) *chunk {
-	if f.preferred.Len() > 0 {
-		return oldest(&f.preferred)
+// nextOf returns the next demand of a flow, unless the flow has to wait. Nothing starts for a silent consumer, which
+// would otherwise displace its own chunks. It needs mu.
+func (c *chunks) nextOf(f *flow, now time.Time) candidate {
+	if len(f.queue) == 0 || f.running >= c.reader.bucket.requests() || f.waiters == 0 && now.Sub(f.used) > minSilence {
+		return candidate{}
 	}
-	tail, share := oldest(&f.tails), c.limit/tailShare
-	if f.pinnedBytes > 0 {
-		share /= 2
+	first := f.queue[0]
+	if first.stream.lookUp && f.bytes < c.limit/lookUpShare {
+		return candidate{first, lookingUp}
 	}
-	if tail != nil && c.pinnedBytes > 0 && c.pinnedBytes+tail.cost > share {
-		tail = nil
+	if first.stream.lookUp && len(c.flows) == 1 { // nobody else needs the reserve
+		return candidate{first, urgent}
 	}
-	switch data := oldest(&f.demanded); {
-	case data != nil && (tail == nil || !tail.asked.Before(data.asked)):
-		return data
-	case tail != nil:
-		return tail
+	if d := f.urgentDemand(); d != nil {
+		return candidate{d, urgent}
 	}
-	return oldest(&f.ahead)
+	// Together the flows offer twice what the store takes, so that its scheduler has a choice. A batch that may never
+	// fit waits until it is urgent, because it would hold up the other flows.
+	if f.bytes >= c.share() || f.running >= max(2*objectstore.MaxRequests/len(c.busy), 1) ||
+		first.size > sharedBytes(c.limit)/2 {
+		return candidate{}
+	}
+	return candidate{first, withinShare}
 }
 
-// start needs mu.
-func (c *chunks) start(next *chunk, now time.Time) {
-	f, from := next.owner, next.source
-	c.charge(next, -1)
-	next.reserved, next.pinned, next.source = true, next.list == &f.tails, nil
-	c.charge(next, 1)
-	c.bytes += next.cost
-	c.runningBytes += next.cost
-	c.reader.metrics.cached.Set(float64(c.bytes))
-	f.running++
-	next.moveTo(&c.running)
-	next.progress.Store(int64(now.Sub(next.asked)))
-	turn := slices.Index(c.active, f)
-	c.active = append(slices.Delete(c.active, turn, turn+1), f)
-	c.reader.work.Go(func() { c.fetch(next, from, f.key) })
+// urgentDemand returns the demand that a consumer without records waits for, or nil.
+func (f *flow) urgentDemand() *demand {
+	if f.waiters == 0 {
+		return nil
+	}
+	queue := f.queue
+	if s := f.urgent; s != nil && s.flow == f && s.waiters > 0 {
+		queue = s.demands
+	}
+	for _, d := range queue {
+		if d.isAhead() || d.stream.waiters == 0 {
+			continue
+		}
+		if d.awaited || f.blocked {
+			return d
+		}
+		break
+	}
+	return nil
 }
 
-// dispatchAt calls dispatch at a time, unless that is zero. It needs mu.
-func (c *chunks) dispatchAt(when time.Time) {
-	switch {
-	case when.IsZero():
-	case c.timer != nil:
-		c.timer.Reset(time.Until(when))
-	default:
-		c.timer = time.AfterFunc(time.Until(when), func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.dispatch()
-		})
+// failQueued fails the queued downloads of consumers.
+func (c *chunks) failQueued(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cancel(err, func(d *demand) bool { return !d.stream.lookUp })
+}
+
+// cancel ends the queued demands that meet a condition. It needs mu.
+func (c *chunks) cancel(err error, meets func(*demand) bool) {
+	for _, f := range c.busy {
+		for _, d := range slices.Clone(f.queue) {
+			if meets(d) {
+				c.finish(d, err)
+			}
+		}
 	}
 }
 
@@ -212,6 +210,8 @@ func (c *chunks) dispatchAt(when time.Time) {
 func (c *chunks) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stopped = true
+	if c.stopped = true; c.timer != nil {
+		c.timer.Stop()
+	}
 	c.dispatch()
 }

@@ -59,6 +59,8 @@ type remote struct {
 	onGet   func() // called before a request, without the lock
 	inside  int    // requests at this moment
 	mostGet int    // the most there were at a time
+
+	allBytes, insideBytes, mostBytes int // of all requests, of those at this moment, and the most at a time
 }
 
 func newRemote(t testing.TB) *remote {
@@ -93,6 +95,8 @@ func (r *remote) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	r.mu.Lock()
 	r.gets = append(r.gets, r.describe(key, offset))
 	r.inside++
+	r.allBytes, r.insideBytes = r.allBytes+len(dst), r.insideBytes+len(dst)
+	r.mostBytes = max(r.mostBytes, r.insideBytes)
 	r.mostGet = max(r.mostGet, r.inside)
 	delay, reject, damaged := r.delay, r.reject, r.damage > 0
 	if damaged {
@@ -106,6 +110,7 @@ func (r *remote) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	defer func() {
 		r.mu.Lock()
 		r.inside--
+		r.insideBytes -= len(dst)
 		r.mu.Unlock()
 	}()
 	select {
@@ -130,7 +135,7 @@ func (r *remote) describe(key string, offset int64) string {
 			if offset >= entry.DataBytes {
 				return fmt.Sprintf("%d tail", i)
 			}
-			return fmt.Sprintf("%d chunk %d", i, offset/maxChunkBytes)
+			return fmt.Sprintf("%d chunk %v", i, float64(offset)/maxChunkBytes)
 		}
 	}
 	return "stranger"
@@ -296,10 +301,18 @@ func (r *remote) read(reader *Reader, offset int64, maxBytes int) (storage.Remot
 func (r *remote) tail(reader *Reader, index int) {
 	r.t.Helper()
 	key := segment.KeyOf(cluster, tp, r.entries[index]).String()
-	o := reader.newObject(context.Background(), remoteSegment{entry: r.entries[index], key: key})
-	tail := reader.chunks.acquire(o, tailIndex)
-	must(r.t, reader.chunks.wait(context.Background(), tail))
-	reader.chunks.release(tail)
+	ctx, c := context.Background(), &reader.chunks
+	o, end := reader.lookInto(ctx, remoteSegment{entry: r.entries[index], key: key})
+	c.mu.Lock()
+	if c.known[o.tailID()] == nil { // that of a small object would come with its data
+		d := &demand{extent: extent{remoteSegment: o.remoteSegment}, stream: o.stream}
+		c.enqueue(d, 0)
+		c.grant(d, plan{missing: []missingChunk{{id: o.tailID(), cost: chunkOverhead}}})
+	}
+	c.mu.Unlock()
+	must(r.t, o.open(ctx))
+	synctest.Wait()
+	end()
 	synctest.Wait()
 }
 

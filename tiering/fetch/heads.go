@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -22,6 +23,15 @@ type remoteSegment struct {
 func segmentOf(tree *manifest.Tree, entry command.SegmentEntry) remoteSegment {
 	key := tree.Key(entry)
 	return remoteSegment{entry: entry, key: key.String(), partition: key.Partition}
+}
+
+func (s remoteSegment) tailID() chunkID { return chunkID{s.entry.UploadID, tailChunk, 0} }
+
+// firstID names the first large chunk, which is all the data of a small object.
+func (s remoteSegment) firstID() chunkID { return chunkID{s.entry.UploadID, largeChunk, 0} }
+
+func (s remoteSegment) origin() cache.Origin {
+	return cache.Origin{Partition: s.partition, EndOffset: s.entry.EndOffset}
 }
 
 // segmentsInMemory is Tree.Segments without waiting. A manifest object that is not in memory ends the sequence with an

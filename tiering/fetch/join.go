@@ -26,7 +26,7 @@ func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req stora
 		if err != nil || !isSmall(entry) || entry.DataBytes > left {
 			break
 		}
-		o := r.newObject(ctx, segmentOf(at.tree, entry))
+		o := r.newObject(previous.object.visit, segmentOf(at.tree, entry))
 		next, ok := o.continuation(ctx, previous.last.header.NextOffset(), req)
 		if !ok {
 			o.close(nil)
@@ -47,7 +47,7 @@ func (o *object) isPlain() bool { return len(o.tail.Lost) == 0 && len(o.tail.Abo
 // continuation returns the batches of a small object from an offset on, if it is in memory. Everything unusual is left
 // to the consumer's next read, which reports errors and lost offsets.
 func (o *object) continuation(ctx context.Context, offset int64, req storage.RemoteReadRequest) (part, bool) {
-	if !o.openInMemory() || !o.isPlain() {
+	if !o.openInMemory() || !o.isPlain() || !o.has(0, o.tail.DataBytes) {
 		return part{}, false
 	}
 	first, err := o.seek(ctx, 0, max(offset, o.entry.BaseOffset))

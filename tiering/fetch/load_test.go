@@ -87,17 +87,17 @@ func TestAWideLookUpIsNotSerialBesideAHundredConsumers(t *testing.T) {
 // A search and an HTTP consumer have no connection, so each of their fetches is a flow of its own.
 func TestAReaderWithAFlowForEachFetchDoesNotShrinkTheReadAheadOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all streams
-		all.init(-1, 100*mib)
+		s := newSteadyStore(t)
+		s.add(2, 200, 100_000)
+		reader := s.reader()
 		for i := range int64(100) {
-			all.note(tp, i, answered{offset: 1000 + i, next: 1001 + i}, chunkID{}, pace{})
+			consume(t, reader, i, i, i+1, nil)
 		}
-		var last plan
-		for i := range int64(10) {
-			last = all.note(tp, "consumer", answered{offset: i, next: i + 1}, chunkID{index: i}, pace{missed: true})
-		}
-		if last.bytes != 50*mib {
-			t.Errorf("%d bytes are read ahead of one of two readers, want half of the memory", last.bytes)
+		consume(t, reader, "consumer", 200, 210, nil)
+		reader.chunks.mu.Lock()
+		defer reader.chunks.mu.Unlock()
+		if share := reader.chunks.share(); share != sharedBytes(128*mib)/2 {
+			t.Errorf("one of two readers has %d bytes, want half of the memory", share)
 		}
 	})
 }

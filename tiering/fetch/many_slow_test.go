@@ -60,13 +60,12 @@ func TestTI26ManyReadersTogetherAreAsFastAsTheStore(t *testing.T) {
 				total += len(data)
 			}
 			least := time.Duration(total) * time.Second / 200e6
-			gets, chunks := r.chunkGets(t), segments*(segmentMiB/4+1) // what is in batches is a little more
-			t.Logf("%d readers: %v instead of %v, %d requests for %d chunks", readers, took, least, gets, chunks)
+			t.Logf("%d readers: %v instead of %v, %d requests", readers, took, least, r.chunkGets(t))
 			if took > 2*least+200*time.Millisecond { // beside the beginning
 				t.Errorf("%d readers take %v, the store would take %v", readers, took, least)
 			}
-			if gets > chunks*5/4 {
-				t.Errorf("%d readers ask %d times for %d chunks", readers, gets, chunks)
+			if r.allBytes > total*5/4 {
+				t.Errorf("%d readers download %d bytes for %d", readers, r.allBytes, total)
 			}
 			if first < last/2 {
 				t.Errorf("the first of %d readers is done after %v, the last after %v", readers, first, last)

@@ -60,7 +60,7 @@ func TestWhatWasReadAheadOfOthersIsNotInTheWayForEver(t *testing.T) {
 		for from := int64(1200); from < 2000; from += 200 { // none of them comes to what is read ahead of it
 			consume(from, from+100)
 		}
-		time.Sleep(aheadFor)
+		time.Sleep(2 * time.Second)
 		if took := consume(0, 600); took > alone*5/4 {
 			t.Errorf("it takes %v, the first one took %v", took, alone)
 		}

@@ -1,175 +1,132 @@
 package fetch
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/tiering/cache"
-	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// object is a segment object as one read sees it. It holds the chunks it has touched until close.
+// object is a segment object as one read sees it. It holds the chunks that it has touched until it waits or is closed.
 type object struct {
 	remoteSegment
-	reader     *Reader
-	flow       any
-	lookUp     bool // it reads for a look-up, and not for a consumer
-	admitted   bool // its read holds memory for the response, for which other reads wait
-	tail       *segment.Tail
-	chunkBytes int64
-	held       []*chunk
+	*visit
+	reader *Reader
+	tail   *segment.Tail // nil before open and after an error
+	held   []*chunk
 
 	window   []byte // a part of the data, out of a file
 	windowAt int64
 }
 
-func (r *Reader) newObject(ctx context.Context, in remoteSegment) *object {
-	return &object{remoteSegment: in, reader: r, flow: objectstore.FlowOf(ctx)}
+func (r *Reader) newObject(v *visit, in remoteSegment) *object {
+	return &object{remoteSegment: in, visit: v, reader: r}
 }
 
-// open opens an object for a look-up. Its downloads go first, and its chunks may be evicted as soon as it is closed.
-func (r *Reader) open(ctx context.Context, in remoteSegment) (*object, error) {
-	o := r.newObject(ctx, in)
-	o.lookUp = true
-	return o, o.open(ctx)
-}
-
-// open waits for the tail. That of a small object arrives with its data. After an error the object is closed.
+// open waits for the tail. That of a small object arrives with its data.
 func (o *object) open(ctx context.Context) error {
-	chunks := &o.reader.chunks
 	if o.openInMemory() {
 		return nil
 	}
-	index := int64(tailIndex)
-	if isSmall(o.entry) && !chunks.has(chunkID{o.entry.UploadID, tailIndex}) &&
-		!o.reader.options.Cache.Has(chunkID{o.entry.UploadID, 0}.cached()) && !o.holds(0) {
-		index = 0
-	}
-	for ; o.tail == nil; index = tailIndex { // a chunk that comes from the disk after all has no tail
-		wanted := chunks.acquire(o, index)
-		o.held = append(o.held, wanted)
-		if err := chunks.wait(ctx, wanted); err != nil {
-			o.close(nil)
-			return err
-		}
-		o.tail = wanted.tail
-	}
-	o.chunkBytes = chunkBytesOf(o.tail)
-	return nil
+	return o.await(ctx, 0, 0, nil)
 }
 
-// openInMemory opens a small object whose data is in memory, and reports whether it is one.
+// openInMemory opens the object if its tail is in memory.
 func (o *object) openInMemory() bool {
-	if !isSmall(o.entry) {
-		return false
+	described := o.reader.chunks.peek(o, 0)
+	if described != nil {
+		o.held, o.tail = append(o.held, described), described.tail
 	}
-	whole := o.reader.chunks.peek(o, 0)
-	if whole == nil {
-		return false
-	}
-	o.held = append(o.held, whole)
-	if whole.tail == nil || whole.size < o.entry.DataBytes {
-		return false
-	}
-	o.tail, o.chunkBytes = whole.tail, chunkBytesOf(whole.tail)
-	return true
+	return described != nil
 }
 
-// close gives back all chunks but one, which the caller has taken over.
+// close releases all chunks but one, which the caller has taken over.
 func (o *object) close(keep *chunk) {
 	for _, held := range o.held {
-		if held != keep {
+		if held == keep {
+			keep = nil // it may be held twice
+		} else {
 			o.reader.chunks.release(held)
 		}
 	}
 	o.held = nil
 }
 
-func (o *object) index(position int64) int64 { return position / o.chunkBytes }
-
-func (o *object) chunkSize(index int64) int64 {
-	return min(o.chunkBytes, o.tail.DataBytes-index*o.chunkBytes)
-}
-
-// chunk is one that is held; nil if it is not.
-func (o *object) chunk(index int64) *chunk {
+// chunk returns the held chunk with the data at a position, or nil.
+func (o *object) chunk(position int64) *chunk {
 	for _, held := range o.held {
-		if held.id.index == index {
+		if held.contains(position) {
 			return held
 		}
 	}
 	return nil
 }
 
-func (o *object) holds(index int64) bool { return o.chunk(index) != nil }
-
-// has reports whether a range of the data is in memory; if it is, it stays until close.
+// has reports whether a range of the data is loaded, and holds it if so.
 func (o *object) has(position, size int64) bool {
-	for index := o.index(position); index <= o.index(position+size-1); index++ {
-		if !o.holds(index) {
-			there := o.reader.chunks.peek(o, index)
-			if there == nil {
+	for end := position + size; position < end; {
+		there := o.chunk(position)
+		if there == nil {
+			if there = o.reader.chunks.peek(o, position); there == nil {
 				return false
 			}
 			o.held = append(o.held, there)
 		}
+		position = there.end()
 	}
 	return true
 }
 
-// load waits until a range of the data is in memory.
+// load waits until a range of the data is loaded. It starts at a batch, and the read needs nothing before it.
 func (o *object) load(ctx context.Context, position, size int64) error {
 	if position < 0 || position+size > o.tail.DataBytes {
 		return &segment.CorruptError{Position: position, Err: fmt.Errorf("%d bytes extend past the end of the data", size)}
 	}
-	first, last := o.index(position), o.index(position+size-1)
-	for index := first; index <= last; index++ { // ask for all of them before waiting for one
-		if !o.holds(index) {
-			o.held = append(o.held, o.reader.chunks.acquire(o, index))
-		}
-	}
-	for index := first; index <= last; index++ {
-		wanted := o.chunk(index)
-		if !wanted.isReady() {
-			o.leaveBehind(position, index)
-		}
-		if err := o.reader.chunks.wait(ctx, wanted); err != nil {
+	var tail *chunk
+	for !o.has(position, size) {
+		if err := o.await(ctx, position, size, tail); err != nil {
 			return err
 		}
+		tail = o.held[0] // if it had to be downloaded again, it must not be evicted again
 	}
 	return nil
 }
 
-// leaveBehind releases the chunks before an index, and keeps a copy of their data from a position on. A read that waits
-// thus holds a part of one batch, and no chunk whose memory the next download may need.
-func (o *object) leaveBehind(position, index int64) {
-	if !o.lookUp {
-		o.reader.chunks.pass(o, index*o.chunkBytes)
+// await releases the chunks except keep, so that a queued read uses no memory. It then waits for the tail, and for a
+// range of the data if the tail was still loaded.
+func (o *object) await(ctx context.Context, position, size int64, keep *chunk) error {
+	chunks := &o.reader.chunks
+	if o.close(keep); keep != nil {
+		defer chunks.release(keep)
 	}
-	kept := o.held[:0]
-	for _, held := range o.held {
-		if held.isTail() || held.private || held.id.index >= index || !held.isReady() || held.data == nil {
-			kept = append(kept, held)
+	o.tail = nil
+	acquired, err := chunks.acquire(ctx, o, position, size)
+	for _, next := range acquired {
+		if err == nil {
+			err = chunks.await(ctx, next.ready, next, next.started)
+		}
+		if err == nil && next.err == nil {
+			o.held = append(o.held, next)
 			continue
 		}
-		if start := max(position-held.position, 0); start < held.size {
-			kept = append(kept, &chunk{
-				id: held.id, position: held.position + start, size: held.size - start, ready: held.ready, private: true,
-				data: bytes.Clone(held.data[start:]),
-			})
+		if err == nil && !errors.Is(next.err, errBadFile) {
+			err = next.err
 		}
-		o.reader.chunks.release(held)
+		chunks.release(next)
 	}
-	o.held = kept
+	if err == nil {
+		o.tail = o.held[0].tail
+	}
+	return err
 }
 
 // copyInto copies a range of the data that is loaded.
 func (o *object) copyInto(data []byte, position int64) error {
 	for len(data) > 0 {
-		part := o.chunk(o.index(position))
+		part := o.chunk(position)
 		start := position - part.position
 		step := data[:o.reader.options.Heavy.Step(min(len(data), int(part.size-start)))]
 		if part.file == nil {
@@ -195,7 +152,7 @@ func (o *object) bytes(ctx context.Context, position, size int64) ([]byte, error
 	if err := o.load(ctx, position, size); err != nil {
 		return nil, err
 	}
-	first := o.chunk(o.index(position))
+	first := o.chunk(position)
 	if start := position - first.position; first.file == nil && start+size <= first.size {
 		return first.data[start : start+size : start+size], nil
 	}
@@ -208,15 +165,15 @@ const windowBytes = 4 << 10
 
 // headerBytes gives the header at a position. Those in a file are read several at a time.
 func (o *object) headerBytes(ctx context.Context, position int64) ([]byte, error) {
-	if part := o.chunk(o.index(position)); part != nil && part.isReady() && part.err == nil {
-		if start := position - part.position; start >= 0 && start+record.HeaderSize <= int64(len(part.data)) {
+	if part := o.chunk(position); part != nil {
+		if start := position - part.position; start+record.HeaderSize <= int64(len(part.data)) {
 			return part.data[start : start+record.HeaderSize : start+record.HeaderSize], nil
 		}
 	}
 	if err := o.load(ctx, position, record.HeaderSize); err != nil {
 		return nil, err
 	}
-	part := o.chunk(o.index(position))
+	part := o.chunk(position)
 	start := position - part.position
 	if part.file == nil || start+record.HeaderSize > part.size {
 		return o.bytes(ctx, position, record.HeaderSize)

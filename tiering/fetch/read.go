@@ -18,24 +18,24 @@ import (
 // read finds the batches that answer a request. Where a segment ends without a batch at or after the offset, the next
 // one goes on, and after the last remote one the local log does: a reader always gets on (TI-04).
 func (r *Reader) read(
-	ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest, admitted bool,
-) (result found, err error) {
+	ctx context.Context, v *visit, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
+) (result storage.RemoteReadResult, err error) {
 	offset := req.Offset
 	err = r.withTree(ctx, tp, func(tree *manifest.Tree) error {
 		for {
 			if offset >= req.UpTo {
-				result = empty(req)
+				result = nothing(req)
 				return nil
 			}
 			entry, err := find(ctx, tree, offset)
 			if errors.Is(err, errPastEnd) && offset > req.Offset {
-				result.RemoteReadResult, err = r.readLocal(tp, req, offset)
+				result, err = r.readLocal(tp, req, offset)
 				return err
 			}
 			if err != nil {
 				return err
 			}
-			result, err = r.readSegment(ctx, segmentAt{tp, tree, entry}, offset, req, admitted)
+			result, err = r.readSegment(ctx, v, segmentAt{tree, entry}, offset, req)
 			if !errors.Is(err, errHole) {
 				return err
 			}
@@ -43,10 +43,6 @@ func (r *Reader) read(
 		}
 	})
 	return result, err
-}
-
-func empty(req storage.RemoteReadRequest) found {
-	return found{RemoteReadResult: nothing(req)}
 }
 
 func nothing(req storage.RemoteReadRequest) storage.RemoteReadResult {
@@ -62,41 +58,40 @@ var (
 
 // segmentAt is a segment in its manifest.
 type segmentAt struct {
-	tp    kafka.TopicIDPartition
 	tree  *manifest.Tree
 	entry command.SegmentEntry
 }
 
 func (r *Reader) readSegment(
-	ctx context.Context, at segmentAt, offset int64, req storage.RemoteReadRequest, admitted bool,
-) (found, error) {
-	o := r.newObject(ctx, segmentOf(at.tree, at.entry))
-	o.admitted = admitted
-	if err := o.open(ctx); err != nil {
-		return found{}, err
-	}
+	ctx context.Context, v *visit, at segmentAt, offset int64, req storage.RemoteReadRequest,
+) (result storage.RemoteReadResult, err error) {
+	o := r.newObject(v, segmentOf(at.tree, at.entry))
 	var kept *chunk
 	defer func() { o.close(kept) }()
-	s, known := r.streams.find(at.tp, req.Offset)
-	first, err := o.seek(ctx, o.position(s, offset), offset)
-	if lost, has := o.tail.FirstLost(offset, req.UpTo); has {
+	if err := o.open(ctx); err != nil {
+		return result, err
+	}
+	lost, hasLost := o.tail.FirstLost(offset, req.UpTo)
+	first, err := o.seek(ctx, o.position(offset), offset)
+	if hasLost {
 		if errors.Is(err, errHole) || err == nil && first.header.BaseOffset() > lost.BaseOffset {
 			err = &segment.LostError{Lost: lost}
 		}
 		req.UpTo = lost.BaseOffset
 	}
 	if err != nil {
-		return found{}, err
+		return result, err
 	}
 	if first.header.NextOffset() > req.UpTo || first.size > int64(req.MaxBytes) && !req.AtLeastOne {
-		return empty(req), nil
+		return nothing(req), nil
 	}
 	last, err := o.extend(ctx, first, req)
 	if err != nil {
-		return found{}, err
+		return result, err
 	}
+	r.chunks.found(o, first)
 	parts := []part{{object: o, first: first, last: last}}
-	if known && (s.next == req.Offset || s.window > 0) {
+	if v.sequential {
 		parts = r.join(ctx, at, parts, req)
 	}
 	defer func() {
@@ -104,36 +99,39 @@ func (r *Reader) readSegment(
 			joined.object.close(nil)
 		}
 	}()
-	result, kept, err := r.answer(parts, admitted)
-	if err != nil {
-		return found{inMemory: result.inMemory}, err
+	if result, kept, err = r.answer(ctx, parts); err != nil {
+		return result, err
 	}
 	final := parts[len(parts)-1]
 	result.FirstOffset, result.NextOffset = first.header.BaseOffset(), final.last.header.NextOffset()
 	for _, transaction := range o.tail.Aborted(offset, result.NextOffset) {
 		result.Aborted = append(result.Aborted, storage.AbortedTransaction(transaction))
 	}
-	got := answered{offset: req.Offset, next: result.NextOffset, begin: first.position, end: final.last.end()}
-	p := r.chunks.pass(o, last.end())
-	for _, joined := range parts[1:] {
-		r.chunks.pass(joined.object, joined.last.end())
-		got.begin = -1
+	next := final.object.after(ctx, final.last)
+	if p := r.chunks.delivered(v, int64(result.Size()), next, final.object.chunk(next.position-1)); p.chunkBytes > 0 {
+		r.chunks.readOn(v.stream, p.next, windowOf(ctx, at.tree, p))
 	}
-	r.readOn(ctx, at, final.object, got, p)
 	return result, nil
 }
 
-// position is where to look for an offset. The index leads to the batch before it, or farther, which may lie in a chunk
-// that a sequential reader has passed. Its stream knows the exact position.
-func (o *object) position(s stream, offset int64) int64 {
-	switch {
-	case s.at.upload != o.entry.UploadID:
-	case s.next == offset:
-		return s.end
-	case s.last == offset && s.begin >= 0:
-		return s.begin
+// position is where to look for an offset. The index leads to an earlier batch, which may lie in a chunk that a
+// sequential reader has passed. Its stream knows the exact position.
+func (o *object) position(offset int64) int64 {
+	if o.from.entry.UploadID == o.entry.UploadID {
+		return o.from.position
 	}
 	return o.tail.Position(offset)
+}
+
+// after returns the cursor that follows a batch. The next read reports an invalid header.
+func (o *object) after(ctx context.Context, last batchAt) cursor {
+	next := extent{o.remoteSegment, last.end(), min(o.tail.DataBytes-last.end(), record.HeaderSize)}
+	if next.size > 0 && o.has(next.position, next.size) {
+		if batch, err := o.header(ctx, next.position); err == nil {
+			next.size = batch.size
+		}
+	}
+	return cursor{last.header.NextOffset(), next}
 }
 
 // seek finds the first batch that ends after an offset, from a position on at which a batch begins.
@@ -155,7 +153,7 @@ func (o *object) seek(ctx context.Context, position, offset int64) (batchAt, err
 // extend finds the last batch that an answer may have which begins with first. It does not wait for more chunks: what
 // is there is answered now. An answer has no more than a chunk's worth, so that what readers hold is bounded.
 func (o *object) extend(ctx context.Context, first batchAt, req storage.RemoteReadRequest) (batchAt, error) {
-	end := min(first.position+min(int64(req.MaxBytes), o.chunkBytes), o.tail.DataBytes)
+	end := min(first.position+min(int64(req.MaxBytes), maxChunkBytes), o.tail.DataBytes)
 	last := first
 	if err := o.load(ctx, first.position, first.size); err != nil {
 		return last, err

@@ -135,11 +135,12 @@ func TestHeldDataOutlivesItsChunk(t *testing.T) {
 		must(t, err)
 		before := checksum(first.Data)
 		for offset := int64(50); offset < 400; offset += 40 {
+			time.Sleep(2 * minSilence)
 			result, err := r.read(reader, offset, mib)
 			must(t, err)
 			result.Release()
 		}
-		if reader.chunks.peek(&object{reader: reader, remoteSegment: remoteSegment{entry: r.entries[0]}}, 0) != nil {
+		if synctest.Wait(); reader.chunks.known[remoteSegment{entry: r.entries[0]}.firstID()] != nil {
 			t.Error("the first chunk is still there")
 		}
 		if checksum(first.Data) != before || !bytes.HasPrefix(r.data[0], first.Data) {
@@ -388,8 +389,8 @@ func TestAnOutageIsRetriable(t *testing.T) {
 		if _, err := r.read(reader, 0, 1); kafka.CodeOf(err) != kafka.KafkaStorageError {
 			t.Errorf("%v", err)
 		}
-		if synctest.Wait(); reader.chunks.bytes != reader.chunks.tailBytes || len(reader.chunks.known) != 1 {
-			t.Errorf("a failed download leaves %d bytes in the books", reader.chunks.bytes)
+		if synctest.Wait(); reader.chunks.bytes() != reader.chunks.tails.bytes || len(reader.chunks.known) != 1 {
+			t.Errorf("a failed download leaves %d bytes in the books", reader.chunks.bytes())
 		}
 		r.reject = nil
 		result, err := r.read(reader, 0, 1)
@@ -404,12 +405,12 @@ func TestTailsAreBounded(t *testing.T) {
 		for i := range int64(20) {
 			r.add(0, batchOf(1, 1000, i))
 		}
-		reader := r.reader(func(o *Options) { o.MemoryBytes = 8 * 5 * int64(r.entries[19].TailBytes+chunkOverhead) })
+		reader := r.reader(func(o *Options) { o.MemoryBytes = 8 * 5 * (chunkOverhead + 100) })
 		for i := range 20 {
 			r.tail(reader, i)
 		}
-		if c := &reader.chunks; len(c.known) != 5 || c.tails.Len() != 5 || c.bytes > c.limit/tailShare {
-			t.Errorf("%d tails, %d bytes", len(c.known), c.bytes)
+		if c := &reader.chunks; len(c.known) != 5 || c.idleTails.Len() != 5 || c.bytes() > c.limit/idleTailShare {
+			t.Errorf("%d tails, %d bytes", len(c.known), c.bytes())
 		}
 		r.requests()
 		r.tail(reader, 15) // the oldest that is there, and now the newest

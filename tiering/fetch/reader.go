@@ -54,19 +54,19 @@ type Options struct {
 // Reader reads the remote part of logs. Its methods may be called concurrently. Requests that come before Run wait for
 // it, because a node's listeners may open first; those that come after it are refused.
 type Reader struct {
-	options   Options
-	metrics   metrics
-	bucket    *limitedBucket
-	codec     *segment.Codec
-	chunks    chunks
-	streams   streams
-	buffers   buffers
-	answers   *semaphore.Weighted // bytes of reads under way, and of answers that have not been given back
-	givenBack atomic.Int64        // bytes of all answers so far
-	lookup    record.Lookup
-	work      sync.WaitGroup // requests, downloads and look-ups under way
-	warnings  limit.Log
-	begun     chan struct{} // closed by Run
+	options      Options
+	metrics      metrics
+	bucket       *limitedBucket
+	codec        *segment.Codec
+	chunks       chunks
+	buffers      buffers
+	answers      *semaphore.Weighted // bytes of responses that have not been released
+	answersMoved atomic.Int64        // when those last changed, as the time since created
+	created      time.Time
+	lookup       record.Lookup
+	work         sync.WaitGroup // requests, downloads and look-ups under way
+	warnings     limit.Log
+	begun        chan struct{} // closed by Run
 
 	mu    sync.Mutex      // guards the fields below
 	base  context.Context // Run's; nil while it does not run
@@ -79,11 +79,10 @@ func New(options Options) *Reader {
 		options: options, metrics: newMetrics(options.Registerer, options.MaxTopicSeries),
 		bucket: newLimitedBucket(&archivedObjects{bucket: options.Bucket}, options.Concurrency),
 		begun:  make(chan struct{}), warnings: limit.Log{Lines: 1, Interval: warnEvery},
-		codec:   segment.NewCodec(options.Heavy),
-		answers: semaphore.NewWeighted(max(options.MemoryBytes, maxChunkBytes)),
+		codec: segment.NewCodec(options.Heavy), created: time.Now(),
+		answers: semaphore.NewWeighted(options.MemoryBytes),
 	}
 	r.chunks.init(r, options.MemoryBytes)
-	r.streams.init(options.ReadAheadBytes, aheadLimit(options.MemoryBytes))
 	return r
 }
 
@@ -157,45 +156,37 @@ func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req s
 		done(storage.RemoteReadResult{}, err)
 		return
 	}
+	v := r.chunks.beginRead(tp, req)
 	go func() { // Run waits for it
 		defer r.leave()
-		if err := r.awaitRun(ctx); err != nil {
-			done(storage.RemoteReadResult{}, err)
-			return
-		}
-		r.options.Heavy.Yield()
-		topic := r.topicName(tp)
-		r.metrics.requests.WithLabelValues(topic).Inc()
-		if req.Consumer != nil {
-			ctx = objectstore.WithFlow(ctx, req.Consumer)
-		}
-		result, err := r.readHeld(ctx, tp, req)
-		if err != nil {
-			err = r.judge(ctx, topic, fmt.Errorf("read %s from offset %d: %w", tp, req.Offset, err))
-		}
-		r.metrics.bytes.WithLabelValues(topic).Add(float64(result.Size()))
+		result, err := r.serve(ctx, v, tp, req)
+		r.chunks.end(v)
 		done(result, err)
 	}()
 }
 
-// readHeld is read, and waits for memory for what the answer holds if there is none. It waits for that only when the
-// records are there, and without holding them: who is admitted and waits for records would keep out those who have
-// theirs.
-func (r *Reader) readHeld(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest) (
+// serve runs a read and counts it.
+func (r *Reader) serve(ctx context.Context, v *visit, tp kafka.TopicIDPartition, req storage.RemoteReadRequest) (
 	storage.RemoteReadResult, error,
 ) {
-	result, err := r.read(ctx, tp, req, false)
-	if !errors.Is(err, errNotAdmitted) {
-		return result.RemoteReadResult, err
-	}
-	if err := r.admit(ctx); err != nil {
+	if err := r.awaitRun(ctx); err != nil {
 		return storage.RemoteReadResult{}, err
 	}
-	result, err = r.read(ctx, tp, req, true)
-	if !result.inMemory {
-		r.answers.Release(maxChunkBytes)
+	r.options.Heavy.Yield()
+	topic := r.topicName(tp)
+	r.metrics.requests.WithLabelValues(topic).Inc()
+	if req.Consumer != nil {
+		ctx = objectstore.WithFlow(ctx, req.Consumer)
 	}
-	return result.RemoteReadResult, err
+	result, err := r.read(ctx, v, tp, req)
+	if errors.Is(err, errAbandoned) {
+		return nothing(req), nil
+	}
+	if err != nil {
+		err = r.judge(ctx, topic, fmt.Errorf("read %s from offset %d: %w", tp, req.Offset, err))
+	}
+	r.metrics.bytes.WithLabelValues(topic).Add(float64(result.Size()))
+	return result, err
 }
 
 // judge gives an error its code for clients, and counts it. Only what is known to be below the log start is out of

@@ -1,115 +1,144 @@
 package fetch
 
-import "time"
-
-// A sequential consumer takes a chunk in several responses, and comes back for the next one a moment later. A chunk
-// that was evicted in between would be downloaded once for each response, as soon as there are more consumers than
-// there is room for. So a chunk stays for a moment after each use, and a download that needs room waits: consumers take
-// turns, chunk by chunk.
-const (
-	// liveFor is how long a chunk stays after its last use.
-	liveFor = 500 * time.Millisecond
-	// aheadFor is how long one stays, in memory or in the queue, that was read ahead.
-	aheadFor = 2 * time.Second
-	// tailShare is the part of the memory that tails may keep. The tail of a segment of 1 GiB with dense indexes has a
-	// few MiB, that of a usual one some hundred KiB.
-	tailShare = 8
-	// lookUpShare is the part of the memory that a look-up gets ahead of all consumers.
-	lookUpShare = 8
+import (
+	"cmp"
+	"slices"
+	"time"
 )
 
-// aheadLimit is how much of the memory may be read ahead. The rest is for the chunks that are being consumed.
-func aheadLimit(memory int64) int64 { return max(memory/2, memory-max(memory/8, 3*maxChunkBytes)) }
+const (
+	// idleTailShare is the part of the memory that the tails of no stream may keep.
+	idleTailShare = 8
+	// lookUpShare is the part of the memory that a look-up gets ahead of all consumers.
+	lookUpShare = 8
+	// starvedAfter is how long a consumer waits without records before it takes the chunks of slow ones.
+	starvedAfter = 10 * time.Second
+	// maxSpills bounds the chunks that are being moved to the disk cache, which also writes those of other reads.
+	maxSpills = 2
+	// spillTimeout is how long downloads wait for a slow disk. After that, chunks are evicted without being written.
+	spillTimeout = time.Second
+)
 
-// place puts a loaded chunk into the list that protects it from eviction. It needs mu.
-func (c *chunks) place(loaded *chunk) {
+// sharedBytes returns the memory that the flows share. The rest is a reserve for urgent reads and look-ups.
+func sharedBytes(memory int64) int64 { return memory - memory/lookUpShare }
+
+// restingBytes returns the memory for what streams keep between their turns: tails and remainders.
+func restingBytes(memory int64) int64 { return memory / 3 * 2 }
+
+// fits reports whether the downloads of a plan can start. It needs mu.
+func (c *chunks) fits(next candidate, p plan) bool {
 	switch {
-	case loaded.isTail():
-		loaded.moveTo(&c.tails)
-	case loaded.ahead:
-		loaded.expires = time.Now().Add(aheadFor)
-		loaded.moveTo(&c.early)
-	default:
-		loaded.expires = time.Now().Add(liveFor)
-		loaded.moveTo(&c.live)
+	case p.cost == 0:
+		return true
+	case next.priority == withinShare:
+		return c.committed()+p.cost <= sharedBytes(c.limit)
+	case next.priority == urgent && c.crowdsOutLookUps(p):
+		return false
 	}
+	return c.committed()+p.cost <= c.limit
 }
 
-// retire allows the eviction of a chunk. It needs mu.
-func (c *chunks) retire(done *chunk) {
-	if done.list == &c.live || done.list == &c.early {
-		c.disown(done)
-		done.moveTo(&c.idle)
-	}
+// crowdsOutLookUps reports whether running downloads, which cannot be evicted, would leave no room for a look-up.
+func (c *chunks) crowdsOutLookUps(p plan) bool {
+	return c.running.Len() > 0 && c.running.bytes+p.cost > sharedBytes(c.limit)
 }
 
-// expire retires the chunks whose time is over, and returns when the next one's is, if there is one. It needs mu.
-func (c *chunks) expire(now time.Time) (next time.Time) {
-	for {
-		first := oldest(&c.live)
-		if early := oldest(&c.early); first == nil || early != nil && early.expires.Before(first.expires) {
-			first = early
-		}
-		if first == nil {
-			return time.Time{}
-		}
-		if first.expires.After(now) {
-			return first.expires
-		}
-		c.retire(first)
+// victim returns the chunk that has to make room for a plan, or nil if the plan has to wait. It needs mu.
+func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
+	other := func(k *chunk) bool { return !slices.Contains(p.present, k) }
+	if next.priority != lookingUp && c.crowdsOutLookUps(p) {
+		return nil
 	}
-}
-
-// makeRoom evicts what it may for a download, and reports whether that can start. It needs mu.
-func (c *chunks) makeRoom(next *chunk) bool {
-	first := c.goesFirst(next)
-	if !first && c.running.Len() > 0 && c.runningBytes+next.cost > c.limit-c.limit/lookUpShare {
-		return false // a running download cannot be evicted for a look-up
+	if k := c.yielding.first(other); k != nil {
+		return k
 	}
-	for c.bytes+next.cost > c.limit {
-		switch {
-		case c.idle.Len() > 0:
-			c.evict(oldest(&c.idle))
-		case first && c.early.Len() > 0:
-			c.evict(c.early.Back().Value.(*chunk))
-		case first && c.live.Len() > 0 && oldest(&c.live).holders == 0:
-			c.evict(oldest(&c.live))
-		default: // if there is nothing to wait for, the download is larger than the memory and runs alone
-			return c.running.Len()+c.early.Len()+c.live.Len() == 0
+	for _, resting := range [...]*chunkList{&c.remainders, &c.tails} {
+		if k := resting.first(other); k != nil && k.owner.silence(now) > maxSilence {
+			return k
 		}
 	}
-	return true
+	if next.priority == withinShare || next.priority == urgent &&
+		(c.running.Len() > 0 || now.Sub(next.waitingSince()) <= starvedAfter && c.mayDrain(p)) {
+		return nil
+	}
+	return cmp.Or(c.needed.first(other), c.remainders.first(other), c.tails.first(other))
 }
 
-// goesFirst reports whether a queued download is that of a look-up within its share of the memory. It needs mu.
-func (c *chunks) goesFirst(next *chunk) bool {
-	return next.urgent && (next.owner.bytes == 0 || next.owner.bytes+next.cost <= c.limit/lookUpShare)
-}
-
-// trimTails evicts the least recently used tails beyond their share. The newest one stays. It needs mu.
-func (c *chunks) trimTails() {
-	for at := c.tails.Front(); at != c.tails.Back() && c.tailBytes > c.limit/tailShare; {
-		old := at.Value.(*chunk)
-		if at = at.Next(); old.holders == 0 {
-			c.evict(old)
+// mayDrain reports whether memory can become free without a download, because some consumer can take its records. It
+// needs mu.
+func (c *chunks) mayDrain(p plan) bool {
+	for at := c.needed.Front(); at != nil; at = at.Next() {
+		k := at.Value.(*chunk)
+		queued := slices.ContainsFunc(k.owner.demands, func(d *demand) bool { return !d.isAhead() })
+		if !queued && !slices.Contains(p.present, k) {
+			return true
 		}
 	}
+	return false
 }
 
-// pass retires the chunks of a read that end at or before a position, and returns how they kept up with the consumer.
-func (c *chunks) pass(o *object, position int64) (p pace) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, held := range o.held {
-		if held.private || held.isTail() || !held.loaded || held.file != nil || held.position >= position {
-			continue
-		}
-		p = pace{missed: p.missed || held.missed, took: held.took, unused: time.Since(held.arrived)}
-		held.missed = false
-		if held.position+held.size <= position {
-			c.retire(held)
-		}
+// runsAlone reports whether a plan that does not fit has nothing to wait for. It needs mu.
+func (c *chunks) runsAlone(next candidate, p plan) bool {
+	return next.priority != withinShare && c.running.Len() == 0 && !c.mayDrain(p) &&
+		(c.spills == 0 || time.Since(c.spilled) > spillTimeout)
+}
+
+// displace evicts a chunk that a stream needs. It returns false if the chunk goes to the disk cache first, which calls
+// dispatch again. It needs mu.
+func (c *chunks) displace(old *chunk, by priority, now time.Time) (evicted bool) {
+	disk := c.reader.options.Cache
+	if old.id.kind > smallChunk || by == lookingUp || !disk.IsOn() || c.spills > 0 && now.Sub(c.spilled) > spillTimeout {
+		c.evict(old)
+		return true
+	}
+	if c.spills < maxSpills {
+		c.spills, c.spilled = c.spills+1, now
+		old.holders++
+		c.reader.work.Go(func() {
+			written := disk.ReserveNeeded(old.id.cached(), old.size).Fill(old.data, old.origin)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.spills--
+			c.stored(old, written)
+			old.holders--
+			c.recycle(old)
+		})
+	}
+	return false
+}
+
+// stored lets a chunk that was offered to the disk cache leave memory before all others. It needs mu.
+func (c *chunks) stored(old *chunk, written bool) {
+	if old.ahead = old.ahead && !written; old.list != nil {
+		c.assign(old, nil)
+		c.idle.MoveToFront(old.place)
 	}
 	c.dispatch()
-	return p
+}
+
+// trim evicts what exceeds its part of the memory. It needs mu.
+func (c *chunks) trim() {
+	for old := c.excess(); old != nil; old = c.excess() {
+		if old.owner != nil && old.owner.flow != nil {
+			c.overflowed = time.Now()
+		}
+		c.evict(old)
+	}
+	c.reader.metrics.cached.Set(float64(c.bytes()))
+}
+
+func (c *chunks) excess() (old *chunk) {
+	notNewest := func(k *chunk) bool { return k.place.Next() != nil }
+	if c.remainders.bytes+c.tails.bytes > restingBytes(c.limit) {
+		old = cmp.Or(c.remainders.first(notNewest), c.tails.first(notNewest))
+	}
+	if old == nil && c.idleTails.bytes > c.limit/idleTailShare {
+		old = c.idleTails.first(notNewest)
+	}
+	for _, idle := range [...]*chunkList{&c.idle, &c.idleTails} {
+		if old == nil && c.bytes() > c.limit && idle.Len() > 0 {
+			old = idle.Front().Value.(*chunk)
+		}
+	}
+	return old
 }

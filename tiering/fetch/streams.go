@@ -1,167 +1,216 @@
 package fetch
 
 import (
-	"sync"
+	"container/list"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 const (
-	// maxStreams bounds the readers that are told apart in one partition. One that is forgotten begins anew.
+	// maxStreams bounds the stopped streams that a partition remembers. One that is forgotten starts again.
 	maxStreams = 32
-	// maxStreamPartitions bounds the partitions with streams; beyond it any one goes.
+	// maxStreamPartitions bounds the partitions that remember stopped streams.
 	maxStreamPartitions = 16384
-	// windowGrowth multiplies the window of a consumer that had to wait: three waits take it from one chunk to 256 MiB.
-	windowGrowth = 4
-	// congestedAfter is the duration of a download that shows a full link. More requests would only delay each other.
-	congestedAfter = 1500 * time.Millisecond
-	// congestedWindow is the window that still keeps such a link busy.
-	congestedWindow = 4 * maxChunkBytes
-	// A consumer that waits although its window has all the memory it can get, and at least halvesFromWindow, has its
-	// next halvesFor chunks downloaded in halves, unless downloads take so long that the link must be the limit.
-	halvesFromWindow = 16 * maxChunkBytes
-	halvesFor        = 64
-	halvesBelow      = 250 * time.Millisecond
+	// A stream has stopped when no fetch has asked for it for minSilence plus silentIntervals times its longest recent
+	// interval between fetches. maxSilence is the default of max.poll.interval.ms.
+	minSilence      = time.Second
+	silentIntervals = 3
+	maxSilence      = 5 * time.Minute
+	// intervalHalfLife is how long an interval counts fully, unless it is longer itself.
+	intervalHalfLife = 10 * time.Second
+	// sweepEvery is how often stopped streams are looked for.
+	sweepEvery = 250 * time.Millisecond
 )
 
-// stream is a reader that goes through a partition in order. It is known by the offset at which it goes on, so it
-// survives a new connection.
+// cursor is where a read of an offset starts in an object. No batch before the position reaches the offset.
+type cursor struct {
+	offset int64
+	extent // as much of the next batch as is known: all of it or its header. Empty at the end of the object.
+}
+
+// stream is a consumer that reads a partition in order, or a look-up. Its offset identifies it, so it survives a new
+// connection. Its fields are guarded by chunks.mu.
 type stream struct {
-	last   int64 // the offset it asked for last: it may ask again, if the answer came too late for it
-	next   int64 // the offset it will ask for if it goes on
-	at     chunkID
-	begin  int64 // position of last in the data of that upload, or −1
-	end    int64 // position of next, if it is still in there
-	window int64 // bytes to be read ahead of it
-	halves int   // chunks that are still to be downloaded in halves
-	epoch  int64 // when it was seen last
+	lookUp     bool // constant
+	consumer   any
+	next, last cursor // of its next read, and of the previous one, which it repeats if a response is lost
+	readAhead
+
+	flow      *flow         // nil while it is stopped
+	place     *list.Element // in chunks.active
+	chunks    []*chunk      // that it needs
+	remainder *chunk        // one of them, or nil
+	demands   []*demand     // queued
+	ticket    int64         // its place in the queue of its flow; 0 until it asks again after its turn
+	turnBytes int64         // returned in this turn
+
+	reads      int // in progress
+	waiters    int // fetches that wait for it
+	used       time.Time
+	interval   time.Duration // the longest recent time between two fetches
+	intervalAt time.Time
 }
 
-// pace is how the chunk that a consumer has reached kept up with it.
-type pace struct {
-	missed bool          // the consumer waited for it
-	took   time.Duration // by its download
-	unused time.Duration // since it arrived
+func (s *stream) inUse() bool { return s.reads+s.waiters > 0 }
+
+// silence returns for how long no fetch has asked for the stream.
+func (s *stream) silence(now time.Time) time.Duration {
+	if s.waiters > 0 {
+		return 0
+	}
+	return now.Sub(s.used)
 }
 
-// adapt sets the window of a stream that has entered another chunk.
-func (s *stream) adapt(p pace, most int64) {
-	s.halves = max(s.halves-1, 0)
+// streamAt returns the active stream of a consumer that asks for an offset. It needs mu.
+func (c *chunks) streamAt(tp kafka.TopicIDPartition, consumer any, offset int64, now time.Time) *stream {
+	s := match(c.streams[tp], consumer, offset)
 	switch {
-	case p.missed && p.took > congestedAfter:
-		s.window = max(s.window/2, min(2*s.window, congestedWindow))
-	case p.missed:
-		s.window *= windowGrowth
-		if s.window >= most && most >= halvesFromWindow && p.took < halvesBelow {
-			s.halves = halvesFor
-		}
-	case p.unused > liveFor:
-		s.window = max(s.window-maxChunkBytes, maxChunkBytes)
+	case s == nil:
+		s = c.newStream(tp, consumer, offset)
+	case s.consumer != consumer:
+		c.stopStream(s)
+		s.consumer = consumer
+	case s.next.offset != offset:
+		s.next, s.continues = s.last, false
 	}
-	s.window = min(s.window, most)
+	c.use(s, now)
+	return s
 }
 
-// plan is what to read ahead of a consumer.
-type plan struct {
-	bytes     int64 // in this partition
-	flowBytes int64 // in all its partitions
-	inHalves  bool
-}
-
-// streams keeps track of sequential readers.
-type streams struct {
-	limit int64 // bytes ahead of one stream
-	share int64 // bytes ahead of all of them
-
-	mu           sync.Mutex                          // guards the fields below
-	known        map[kafka.TopicIDPartition][]stream // the least recently used first
-	epoch        int64                               // the second in which one was seen last
-	seen, before map[any]int64                       // streams of each flow in that second, and in the one before
-}
-
-func (a *streams) init(limit, share int64) {
-	if limit < 0 {
-		limit = share
-	}
-	a.limit, a.share, a.known = limit, share, map[kafka.TopicIDPartition][]stream{}
-}
-
-// answered is what a reader got: from the offset it asked for to the next one, and where that is in the data of the
-// last segment. begin is −1 if the answer began in an earlier one.
-type answered struct{ offset, next, begin, end int64 }
-
-// find returns the stream that an offset belongs to.
-func (a *streams) find(tp kafka.TopicIDPartition, offset int64) (stream, bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, s := range a.known[tp] {
-		if s.next == offset || s.last == offset {
-			return s, true
+// match returns the consumer's own stream at an offset, or else one that it may have left on another connection.
+func match(streams []*stream, consumer any, offset int64) (found *stream) {
+	for _, s := range streams {
+		switch own := s.consumer == consumer; {
+		case own && s.next.offset == offset:
+			return s
+		case own && s.last.offset == offset, found == nil && s.next.offset == offset && !s.inUse():
+			found = s
 		}
 	}
-	return stream{}, false
+	return found
 }
 
-// note records what a reader was answered, up to the chunk at, and returns what to read ahead from there. That is
-// nothing on the first read, with which most reads of single records end, and nothing new within a chunk. Flows get
-// equal shares of the memory, and so do the streams of a flow.
-func (a *streams) note(tp kafka.TopicIDPartition, flow any, got answered, at chunkID, p pace) plan {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	known, s := a.take(tp, got.offset)
-	var next plan
-	if s.next == got.offset || s.window > 0 {
-		flows, streams := a.count(&s, flow)
-		next.flowBytes = a.share / flows
-		most := min(max(next.flowBytes/streams, maxChunkBytes), a.limit)
-		if s.window == 0 {
-			s.window = min(maxChunkBytes, most)
-			next.bytes = s.window
-		} else if s.at != at {
-			s.adapt(p, most)
-			next.bytes, next.inHalves = s.window, s.halves > 0
+// newStream needs mu.
+func (c *chunks) newStream(tp kafka.TopicIDPartition, consumer any, offset int64) *stream {
+	for _, other := range c.streams[tp] {
+		if consumer != nil && other.consumer == consumer && !other.inUse() { // the consumer has moved
+			c.abandon(other)
 		}
 	}
-	s.last, s.next, s.at, s.begin, s.end = got.offset, got.next, at, got.begin, got.end
-	if len(known) == 0 && len(a.known) >= maxStreamPartitions {
-		for some := range a.known {
-			delete(a.known, some)
+	c.forgetStreams(tp, maxStreams-1)
+	if len(c.streams) >= maxStreamPartitions {
+		for some := range c.streams {
+			c.forgetStreams(some, 0)
 			break
 		}
 	}
-	a.known[tp] = append(known, s)
-	return next
+	s := &stream{consumer: consumer, next: cursor{offset: offset}, last: cursor{offset: -1}}
+	c.streams[tp] = append(c.streams[tp], s)
+	return s
 }
 
-// count returns how many flows read sequentially at present, and how many streams this flow has. A stream counts once a
-// second, because a reader without a connection has another flow for each fetch.
-func (a *streams) count(s *stream, flow any) (flows, streams int64) {
-	if now := time.Now().Unix(); now != a.epoch {
-		a.before = nil
-		if now == a.epoch+1 {
-			a.before = a.seen
+// forgetStreams removes the oldest stopped streams of a partition that has more than a number of streams. It needs mu.
+func (c *chunks) forgetStreams(tp kafka.TopicIDPartition, most int) {
+	excess := len(c.streams[tp]) - most
+	c.streams[tp] = slices.DeleteFunc(c.streams[tp], func(s *stream) bool {
+		if excess <= 0 || s.flow != nil || s.inUse() {
+			return false
 		}
-		a.epoch, a.seen = now, map[any]int64{}
+		excess--
+		c.abandon(s)
+		return true
+	})
+	if len(c.streams[tp]) == 0 {
+		delete(c.streams, tp)
 	}
-	if s.epoch != a.epoch {
-		s.epoch = a.epoch
-		a.seen[flow]++
-	}
-	// Both maps may be empty after the clock was set back.
-	return int64(max(len(a.seen), len(a.before), 1)), max(a.seen[flow], a.before[flow], 1)
 }
 
-// take removes the stream that an offset belongs to, or makes one, for whose sake the oldest may go.
-func (a *streams) take(tp kafka.TopicIDPartition, offset int64) (others []stream, s stream) {
-	known := a.known[tp]
-	for i, s := range known {
-		if s.next == offset || s.last == offset {
-			return append(known[:i], known[i+1:]...), s
+// use records that a fetch asks for a stream, and resumes it if it has stopped. It needs mu.
+func (c *chunks) use(s *stream, now time.Time) {
+	if silence := s.silence(now); !s.used.IsZero() &&
+		(silence >= s.interval || now.Sub(s.intervalAt) > max(s.interval, intervalHalfLife)) {
+		s.interval, s.intervalAt = min(max(silence, s.interval/2), maxSilence), now
+	}
+	if s.ticket == 0 {
+		s.ticket = c.nextNumber()
+	}
+	if s.flow == nil {
+		if s.flow = c.flows[s.consumer]; s.flow == nil {
+			s.flow = &flow{key: s.consumer}
+			c.flows[s.consumer] = s.flow
+		}
+		s.flow.streams++
+		s.place = c.active.PushBack(s)
+		for _, k := range s.chunks {
+			c.assign(k, s)
+		}
+		c.sweepLater()
+	}
+	s.used, s.flow.used = now, now
+}
+
+// stopStream cancels the queued downloads of a stream. It keeps its chunks until others need the memory. It needs mu.
+func (c *chunks) stopStream(s *stream) {
+	f := s.flow
+	if f == nil {
+		return
+	}
+	for len(s.demands) > 0 {
+		c.finish(s.demands[0], errAbandoned)
+	}
+	if f.streams--; f.streams == 0 {
+		delete(c.flows, f.key)
+	}
+	c.active.Remove(s.place)
+	s.flow, s.place, s.reached = nil, nil, chunkID{}
+	for _, k := range s.chunks {
+		c.assign(k, s)
+	}
+}
+
+// stopIfDone stops a stream that needs nothing, so that it no longer counts in the shares. It needs mu.
+func (c *chunks) stopIfDone(s *stream) {
+	if !s.inUse() && len(s.chunks)+len(s.demands) == 0 {
+		c.stopStream(s)
+	}
+}
+
+// abandon stops a stream that is not expected to continue. It needs mu.
+func (c *chunks) abandon(s *stream) {
+	c.stopStream(s)
+	for len(s.chunks) > 0 {
+		c.retire(s.chunks[0])
+	}
+}
+
+// sweepLater needs mu.
+func (c *chunks) sweepLater() {
+	if c.timer == nil && c.active.Len() > 0 && !c.stopped {
+		c.timer = time.AfterFunc(sweepEvery, c.sweep)
+	}
+}
+
+// sweep stops the streams that are overdue. A flow far above its share, which it got before others came, is not waited
+// for.
+func (c *chunks) sweep() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for at := c.active.Back(); at != nil; {
+		s := at.Value.(*stream)
+		at = at.Prev()
+		allowed := min(minSilence+silentIntervals*s.interval, maxSilence)
+		if s.flow.bytes > c.share()+s.next.size+2*maxChunkBytes &&
+			slices.ContainsFunc(s.chunks, func(k *chunk) bool { return k.list == &c.needed }) {
+			allowed = minSilence
+		}
+		if s.silence(now) > allowed {
+			c.stopStream(s)
 		}
 	}
-	if len(known) == maxStreams {
-		known = append(known[:0], known[1:]...)
-	}
-	return known, stream{next: -1}
+	c.dispatch()
+	c.timer = nil
+	c.sweepLater()
 }

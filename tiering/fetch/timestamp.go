@@ -81,15 +81,24 @@ func (r *Reader) lookUp(
 	return nil
 }
 
+// lookInto returns an object for a look-up. Its downloads go first, and its chunks may be evicted after end.
+func (r *Reader) lookInto(ctx context.Context, in remoteSegment) (o *object, end func()) {
+	o = r.newObject(r.chunks.beginLookUp(objectstore.FlowOf(ctx)), in)
+	return o, func() {
+		o.close(nil)
+		r.chunks.end(o.visit)
+	}
+}
+
 // timestampIn looks in one segment, at its records from an offset on.
 func (r *Reader) timestampIn(ctx context.Context, entry remoteSegment, timestamp, from int64) (
 	found storage.TimestampOffset, ok bool, err error,
 ) {
-	o, err := r.open(ctx, entry)
-	if err != nil {
+	o, end := r.lookInto(ctx, entry)
+	defer end()
+	if err := o.open(ctx); err != nil {
 		return found, false, err
 	}
-	defer o.close(nil)
 	from = max(from, o.tail.BaseOffset)
 	for position := o.tail.PositionForTimestamp(timestamp); position < o.tail.DataBytes; {
 		at, err := o.header(ctx, position)
@@ -172,11 +181,11 @@ func (r *Reader) localEpoch(tp kafka.TopicIDPartition, offset int64) kafka.Leade
 func (r *Reader) maxTimestampIn(ctx context.Context, entry remoteSegment, from int64) (
 	best storage.TimestampOffset, ok bool, err error,
 ) {
-	o, err := r.open(ctx, entry)
-	if err != nil {
+	o, end := r.lookInto(ctx, entry)
+	defer end()
+	if err := o.open(ctx); err != nil {
 		return best, false, err
 	}
-	defer func() { o.close(nil) }()
 	best.Timestamp = record.NoTimestamp
 	for position := o.tail.Position(from); position < o.tail.DataBytes; {
 		at, err := o.header(ctx, position)

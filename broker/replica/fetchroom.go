@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+)
+
+// reserveRoom tells the remote log which partitions the fetch asks for. Remote records that are in memory get room in
+// the response in the order of the request, like local ones. It returns the reads to start, which exclude those whose
+// records are in memory but do not fit. No read has started yet, so it does not need mu.
+func (f *Fetch) reserveRoom(ctx context.Context, remote []coldRead) []coldRead {
+	polls := make([]storage.RemotePoll, len(remote))
+	for i, read := range remote {
+		polls[i] = storage.RemotePoll{
+			Partition: read.partition.id, Offset: read.request.Offset, MaxBytes: read.request.MaxBytes,
+		}
+	}
+	g := &f.gathering
+	g.endPoll = f.manager.options.Remote.Poll(ctx, polls)
+	for i, next := 0, 0; i < len(f.partitions); i++ {
+		g.used += f.results[i].Size()
+		if next == len(remote) || remote[next].partition != f.partitions[i].Partition {
+			continue
+		}
+		read, bytes := &remote[next], polls[next].ReadyBytes
+		read.ready, next = bytes > 0, next+1
+		if read.ready && !f.setRoom(f.cold[read.partition], bytes) {
+			delete(f.cold, read.partition)
+		}
+	}
+	return slices.DeleteFunc(remote, func(read coldRead) bool { return f.cold[read.partition] == nil })
+}
+
+// setRoom changes the room of a remote read that is in progress. If the bytes do not fit, the read has none. The first
+// batch of a response always fits (KIP-74). It needs mu.
+func (f *Fetch) setRoom(read *pendingRead, bytes int) (fits bool) {
+	g := &f.gathering
+	others := g.used - read.room
+	if fits = bytes <= read.room || others == 0 || others+bytes <= f.params.MaxBytes; !fits {
+		bytes, g.over = 0, true
+	}
+	g.used, g.expected, read.room = others+bytes, g.expected-read.room+bytes, bytes
+	return fits
+}
+
+// claim implements storage.RemoteReadRequest.Claim. look says that the fetch may be complete now.
+func (f *Fetch) claim(p *Partition, bytes int) (granted, look bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	read := f.cold[p]
+	if read == nil || f.gathering.closed {
+		return false, false
+	}
+	had := read.room > 0
+	return f.setRoom(read, bytes), had && f.gathering.expected == 0
+}
+
+// closeRoom lets no further remote records into the response. It fails while some that have room are being read from a
+// cache, because the remote log would count them as delivered.
+func (f *Fetch) closeRoom() bool {
+	if !f.beganCold {
+		return true
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.gathering.closed = f.gathering.expected == 0
+	return f.gathering.closed
+}
+
+// remoteBytes returns how much of the response remote records take.
+func (f *Fetch) remoteBytes() int {
+	if !f.beganCold {
+		return 0
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.gathering.bytes
+}

@@ -1,0 +1,120 @@
+package fetch
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// maxLeftover is how much of a chunk, in whole batches, becomes a remainder. A response of 1 MiB that starts in one
+	// small chunk often leaves a batch or two of the next.
+	maxLeftover = minChunkBytes / 8
+	// turnFactor is how many bytes a stream reads in its turn for each byte that it may have to download again.
+	turnFactor = 8
+)
+
+// advance moves a stream to a cursor, and retires the chunks that it has passed. It needs mu.
+func (c *chunks) advance(s *stream, to cursor) {
+	s.next = to
+	var current *chunk
+	for i := 0; i < len(s.chunks); {
+		k := s.chunks[i]
+		if to.hasPassed(k) {
+			c.handOver(k)
+			continue
+		}
+		if i++; k.id.upload == to.entry.UploadID && k.contains(to.position) {
+			current = k
+		}
+	}
+	if current != nil && current.loaded && s.remainder == nil {
+		c.shrink(current, s)
+	}
+}
+
+func (at cursor) hasPassed(k *chunk) bool {
+	switch {
+	case k.id.upload != at.entry.UploadID:
+		return k.origin.EndOffset <= at.entry.EndOffset
+	case k.id.kind == tailChunk:
+		return at.position >= at.entry.DataBytes
+	}
+	return k.end() <= at.position
+}
+
+// handOver gives a chunk that its stream has passed to another one that is reading it, or retires it. It needs mu.
+func (c *chunks) handOver(old *chunk) {
+	for _, s := range c.streams[old.origin.Partition] {
+		if s != old.owner && s.flow != nil && s.remainder == nil && old.id.kind != remainderChunk &&
+			s.next.entry.UploadID == old.id.upload && old.contains(s.next.position) && c.committed() <= c.limit {
+			c.assign(old, s)
+			return
+		}
+	}
+	c.retire(old)
+}
+
+// shrink replaces the current chunk of a stream with a copy of its end, if the stream cannot go much further without a
+// download. A stream that waits for its turn then keeps a part of one batch, instead of a whole chunk. It needs mu.
+func (c *chunks) shrink(current *chunk, s *stream) {
+	size, described := current.end()-s.next.position, c.tailOf(s.next.remoteSegment)
+	if size >= s.next.size && size > maxLeftover || described == nil || !described.loaded ||
+		current.end() >= described.tail.DataBytes || c.find(s, described.tail, current.end()) != nil {
+		return
+	}
+	rest := &chunk{
+		id: chunkID{current.id.upload, remainderChunk, c.nextNumber()}, origin: current.origin, position: s.next.position,
+		size: size, cost: capacityFor(size) + chunkOverhead, ready: current.ready, loaded: true,
+		buffer: c.reader.buffers.take(size), started: current.started, arrived: current.arrived,
+	}
+	rest.data = rest.buffer
+	copy(rest.data, current.data[rest.position-current.position:])
+	c.known[rest.id], s.remainder = rest, rest
+	c.assign(rest, s)
+	c.handOver(current)
+}
+
+// found records where the records of a read start, so that the next fetch knows them if this one does not take them.
+func (c *chunks) found(o *object, first batchAt) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := o.stream; s.next.offset == o.from.offset {
+		c.advance(s, cursor{o.from.offset, extent{o.remoteSegment, first.position, first.size}})
+	}
+}
+
+// delivered moves a stream past the records of a response, which end in a chunk, and returns what to read ahead.
+func (c *chunks) delivered(v *visit, bytes int64, next cursor, last *chunk) aheadPlan {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s, now := v.stream, time.Now()
+	c.use(s, now)
+	s.flow.blocked, s.flow.served = false, now
+	if s.next.offset != v.from.offset { // a pipelined fetch has had the same records
+		return aheadPlan{}
+	}
+	s.last = s.next
+	c.advance(s, next)
+	if s.turnBytes += bytes; !c.continuesTurn(s) {
+		s.ticket, s.turnBytes = 0, 0
+	}
+	return c.planAhead(s, last, now)
+}
+
+// continuesTurn reports whether a stream keeps its place in the queue. If there is no room for its remainder or its
+// tail until its next turn, it first reads enough to make up for downloading them again. It needs mu.
+func (c *chunks) continuesTurn(s *stream) bool {
+	if time.Since(c.overflowed) > maxSilence {
+		return false
+	}
+	room, again := restingBytes(c.limit)/int64(c.active.Len()), int64(0)
+	if tail := c.known[s.next.tailID()]; tail != nil && slices.Contains(s.chunks, tail) {
+		if room -= tail.cost; room < 0 {
+			again = int64(s.next.entry.TailBytes)
+		}
+	}
+	if s.remainder == nil || s.remainder.cost > room {
+		again += minChunkBytes
+	}
+	return s.turnBytes < turnFactor*again
+}

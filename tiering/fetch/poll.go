@@ -1,0 +1,125 @@
+package fetch
+
+import (
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Poll announces that a fetch of a consumer asks for some partitions until it calls end, and sets their ReadyBytes.
+func (r *Reader) Poll(consumer any, partitions []storage.RemotePoll) (end func()) {
+	c, now := &r.chunks, time.Now()
+	streams := make([]*stream, len(partitions))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	blocked := true
+	for i := range partitions {
+		p := &partitions[i]
+		streams[i] = c.streamAt(p.Partition, consumer, p.Offset, now)
+		streams[i].addWaiters(1, now)
+		p.ReadyBytes = int(c.readyBytes(streams[i], int64(p.MaxBytes)))
+		blocked = blocked && p.ReadyBytes == 0
+	}
+	if len(streams) > 0 {
+		streams[0].flow.blocked = blocked
+	}
+	c.dispatch()
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		now := time.Now()
+		for _, s := range streams {
+			s.addWaiters(-1, now)
+			c.stopIfDone(s)
+		}
+	}
+}
+
+// addWaiters needs chunks.mu. A stream that has waiters is active.
+func (s *stream) addWaiters(n int, now time.Time) {
+	s.waiters += n
+	s.flow.waiters += n
+	s.used, s.flow.used = now, now
+}
+
+// readyBytes estimates what the next read of a stream returns without a download. It needs mu.
+func (c *chunks) readyBytes(s *stream, maxBytes int64) int64 {
+	next := s.next.extent
+	described := c.tailOf(next.remoteSegment)
+	if next.size == 0 || described == nil || !described.loaded {
+		return 0
+	}
+	position := next.position
+	end := min(position+max(min(maxBytes, maxChunkBytes), next.size), described.tail.DataBytes)
+	for position < end {
+		if found := c.find(s, described.tail, position); found != nil && found.loaded {
+			position = found.end()
+		} else if id, found := c.onDisk(described.tail, position); found {
+			position = (id.index + 1) * id.kind.bytes(described.tail)
+		} else {
+			break
+		}
+	}
+	if position < next.end() {
+		return 0
+	}
+	return min(position, end) - next.position
+}
+
+// visit is one read of a stream.
+type visit struct {
+	stream *stream
+	from   cursor
+	began  time.Time
+	// sequential is set if the read continues an earlier one.
+	sequential bool
+	// claim is that of the request. Without one, the caller waits until the read ends.
+	claim func(bytes int) bool
+}
+
+// willWait tells the fetch that the read needs no room in the response for now.
+func (v *visit) willWait() {
+	if v.claim != nil {
+		v.claim(0)
+	}
+}
+
+// beginRead starts a visit, which end ends.
+func (c *chunks) beginRead(tp kafka.TopicIDPartition, req storage.RemoteReadRequest) *visit {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	s := c.streamAt(tp, req.Consumer, req.Offset, now)
+	if s.reads++; req.Claim == nil {
+		s.addWaiters(1, now)
+	}
+	return &visit{stream: s, from: s.next, began: now, sequential: s.isSequential(), claim: req.Claim}
+}
+
+// beginLookUp is beginRead with a stream that lasts as long as the visit.
+func (c *chunks) beginLookUp(flow any) *visit {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s, now := &stream{lookUp: true, consumer: flow, reads: 1}, time.Now()
+	c.use(s, now)
+	s.addWaiters(1, now)
+	return &visit{stream: s}
+}
+
+func (c *chunks) end(v *visit) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := v.stream
+	if s.reads--; v.claim == nil {
+		s.addWaiters(-1, time.Now())
+	}
+	if s.flow != nil && s.flow.urgent == s {
+		s.flow.urgent = nil
+	}
+	if s.lookUp {
+		c.abandon(s)
+	}
+	c.stopIfDone(s)
+	c.dispatch()
+}
