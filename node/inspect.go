@@ -17,11 +17,16 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Inspector is a read-only view of a running node, for the tests of this module. Package firn does not export it.
+// Inspector is a view of a running node, for the tests of this module. Package firn does not export it.
 type Inspector struct{ node *Node }
 
 // Inspect returns the view of a node that Start has returned.
 func Inspect(n *Node) Inspector { return Inspector{n} }
+
+// Propose commits a command that no request makes, such as one with a made-up history.
+func (i Inspector) Propose(ctx context.Context, c command.Command) (any, error) {
+	return i.node.base.Meta.Propose(ctx, c)
+}
 
 // Image is the metadata with every command that the node has applied. Its replicas may not reflect it yet.
 func (i Inspector) Image() *image.Image { return i.node.base.Meta.Latest() }
