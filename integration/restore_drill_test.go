@@ -157,3 +157,40 @@ func TestRestoredNodeRecordsItsStartBeforeItServes(t *testing.T) {
 		d.Equal("the second start waits", startDuringOutage(), false)
 	})
 }
+
+// undoneRestore restores onto the scratch machine, and takes that back without emptying its directories.
+func (d *drill) undoneRestore() {
+	d.Helper()
+	successor, _, err := d.restore(d.scratch, firn.RestoreOptions{Force: true})
+	d.Must(err)
+	d.Must(d.takeBack(successor, true))
+}
+
+func TestAdoptRejectsTheDirectoriesOfAnUndoneRestore(t *testing.T) {
+	inDrill(t, nil, func(d *drill) {
+		d.undoneRestore()
+		before := d.keys()
+		config, deps := d.scratch.Setup()
+		_, err := restore.Adopt(d.Ctx(), config, deps, restore.AdoptOptions{Execute: true})
+		d.Equal("keys", d.keys(), before)
+		d.fails(err, "--take-back")
+		d.upload("b", 2)
+	})
+}
+
+func TestUndoneRestoreDoesNotStartAfterAnotherRestore(t *testing.T) {
+	inDrill(t, nil, func(d *drill) {
+		d.production.Stop()
+		d.undoneRestore()
+		_, _, err := d.restore(d.NewHost("third", d.bucket), firn.RestoreOptions{})
+		d.Must(err)
+		before := d.keys()
+		config, deps := d.scratch.Setup()
+		node, err := firn.Start(d.Ctx(), config, deps)
+		if err == nil {
+			d.Must(node.Stop(d.Ctx()))
+		}
+		d.fails(err, "--take-back")
+		d.Equal("keys", d.keys(), before)
+	})
+}

@@ -174,6 +174,9 @@ func (r *Recovery) End() Position { return r.end }
 // Image returns the metadata at the end of the log, with the recovery's changes so far.
 func (r *Recovery) Image() *image.Image { return r.image }
 
+// State returns the node's state database.
+func (r *Recovery) State() *state.DB { return r.store.options.State }
+
 // Unfinished reports whether an earlier recovery was interrupted. The node cannot start until one has completed.
 func (r *Recovery) Unfinished() bool { return r.unfinished }
 

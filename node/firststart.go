@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/base"
@@ -25,20 +26,26 @@ func MarkUnstarted(b *base.Base) error {
 	return b.State.Flush()
 }
 
+// IsUnstarted reports whether a state database is that of a restored node that has not recorded its first start.
+func IsUnstarted(db *state.DB) (bool, error) {
+	note, err := db.Space(state.SpaceVerify).Get([]byte(unstartedKey))
+	return len(note) > 0, err
+}
+
 // recordFirstStart waits for an unreachable store: a restore that could still be taken back must accept no records.
 func (h *history) recordFirstStart(ctx context.Context, b *base.Base, unguarded objectstore.Bucket) error {
-	notes := b.State.Space(state.SpaceVerify)
-	if note, err := notes.Get([]byte(unstartedKey)); err != nil || len(note) == 0 || b.Restoring {
+	if unstarted, err := IsUnstarted(b.State); err != nil || !unstarted || b.Restoring {
 		return err
 	}
+	notes, cluster := b.State.Space(state.SpaceVerify), b.Meta.Image().ClusterID
 	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
-		err := h.mayStart(ctx) // a wrong store must not get the record
+		err := h.mayStart(ctx, unguarded, cluster) // a wrong store must not get the record
 		if err == nil {
-			err = checkpoint.RecordStart(ctx, unguarded, b.Meta.Image().ClusterID)
+			err = checkpoint.RecordStart(ctx, unguarded, cluster)
 		}
 		if err == nil {
-			err = h.mayStart(ctx)
+			err = h.mayStart(ctx, unguarded, cluster)
 		}
 		if err == nil {
 			return errors.Join(notes.Delete([]byte(unstartedKey)), b.State.Flush())
@@ -54,11 +61,15 @@ func (h *history) recordFirstStart(ctx context.Context, b *base.Base, unguarded 
 }
 
 // mayStart is the ownership check for a first start. As with any start, a takeover does not prevent it.
-func (h *history) mayStart(ctx context.Context) error {
+func (h *history) mayStart(ctx context.Context, unguarded objectstore.Bucket, cluster kafka.UUID) error {
 	_, err := h.guard.Inspect(ctx)
 	switch stop, stopped := errors.AsType[*owner.StopError](err); {
 	case stopped && stop.Cause == owner.TakenOver:
-		return nil
+		// A restore ends with a checkpoint. If that is gone, the other cluster was restored after a take-back.
+		if newest, err := checkpoint.NewestKey(ctx, unguarded, cluster); err != nil || newest != "" {
+			return err
+		}
+		return checkpoint.ErrTakenBack
 	case stopped && stop.Cause == owner.WrongStore:
 		return fmt.Errorf("%w; if the restore was undone with --take-back, empty the node's directories", err)
 	}

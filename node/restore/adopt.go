@@ -72,6 +72,9 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	if err != nil {
 		return nil, err
 	}
+	if err := rejectUndone(adoption, metadata); err != nil {
+		return nil, err
+	}
 	report = &AdoptReport{Adopted: adoption.Pending}
 	if store, named := bucket.(*objectstore.Store); named {
 		report.Store = store.String()
@@ -101,6 +104,16 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 		return nil, err
 	}
 	return report, nil
+}
+
+// rejectUndone keeps the directories of an undone restore from taking the bucket again. A node that has never started
+// has nothing that a new restore lacks, and only a restore asks whether the old cluster is running.
+func rejectUndone(adoption *owner.Adoption, metadata *metastore.Recovery) error {
+	if unstarted, err := node.IsUnstarted(metadata.State()); err != nil || !unstarted || !adoption.Reclaims() {
+		return err
+	}
+	return errors.New("this restored node has never started, and the old cluster owns this store, as after " +
+		"--take-back: correct firn.object.store, or empty the node's directories")
 }
 
 func takeBack(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,
