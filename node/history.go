@@ -149,7 +149,7 @@ func tierConfig(c config.TierConfig, shape manifest.Shape) tiering.Config {
 	return tiering.Config{
 		TaskInterval: c.TaskInterval, Uploads: uploadLimits(c), UploadDeadline: c.UploadDeadline,
 		Reservation: c.Reservation, Grace: c.Grace, Checkpoints: checkpointsBeforeDeletion,
-		FetchConcurrency: c.FetchConcurrency, FetchMemoryBytes: c.FetchMemoryBytes,
+		FetchConcurrency: c.FetchConcurrency, FetchMemoryBytes: c.FetchMemoryBytes, FetchKeptBytes: c.FetchKeptBytes,
 		ReadAheadBytes: c.ReadAheadBytes, Shape: shape,
 	}
 }

@@ -77,7 +77,7 @@ func New(options Options) *Manager {
 		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Reads,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
 		Concurrency: cfg.FetchConcurrency, Heavy: options.Heavy,
-		MemoryBytes: cfg.FetchMemoryBytes, ReadAheadBytes: cfg.ReadAheadBytes,
+		MemoryBytes: cfg.FetchMemoryBytes, KeptBytes: cfg.FetchKeptBytes, ReadAheadBytes: cfg.ReadAheadBytes,
 	})
 	m.collector = gc.New(gc.Options{
 		Logger: options.Logger, Registerer: options.Registerer, BrokerID: options.BrokerID, ClusterID: options.ClusterID,

@@ -91,6 +91,7 @@ type Config struct {
 	Checkpoints      int            // that must be durable without an object before it goes
 	FetchConcurrency int            // requests to the bucket at a time, for reads; 0 is no limit
 	FetchMemoryBytes int64          // what has been read and is kept, or is being read
+	FetchKeptBytes   int64          // see fetch.Options.KeptBytes
 	ReadAheadBytes   int64          // ahead of one reader; if negative, only the memory limits it
 	Shape            manifest.Shape // of manifests; zero is manifest.DefaultShape
 }

@@ -280,6 +280,8 @@ type TierConfig struct {
 	FetchConcurrency, FetchQueue int
 	// FetchMemoryBytes bounds what has been and what is being read (firn.tier.fetch.memory.bytes; see fitMemory).
 	FetchMemoryBytes int64
+	// FetchKeptBytes is the part of that which records may fill after they were read. If it is 0, they may fill all.
+	FetchKeptBytes int64
 	// CacheBytes bounds the files of what is read again and again (firn.tier.cache.bytes, 10 GiB; 0: there are none).
 	CacheBytes int64
 	// ReadAheadBytes bounds what is read ahead of one reader (firn.tier.read.ahead.bytes). It is −1, which leaves

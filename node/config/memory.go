@@ -19,6 +19,8 @@ const (
 	largeFetchShare, largeRequestShare = 16, 32
 	// maxFetchMemory holds two reads of 4 MiB for each of 1,000 partitions.
 	maxFetchMemory = 8 << 30
+	// keptFetchMemory keeps a single scan from taking all of a large default away from the page cache.
+	keptFetchMemory = 128 << 20
 	// maxRequestMemory caps the request budget, because it also limits the work that one request can cause.
 	maxRequestMemory = 4 << 30
 )

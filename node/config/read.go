@@ -188,4 +188,8 @@ func (r *reader) liftDefaultLimits(tier *TierConfig) {
 	if _, explicit := r.settings.Lookup("firn.tier.read.ahead.bytes"); !explicit {
 		tier.ReadAheadBytes = -1
 	}
+	if _, explicit := r.settings.Lookup("firn.tier.fetch.memory.bytes"); !explicit &&
+		tier.FetchMemoryBytes > keptFetchMemory {
+		tier.FetchKeptBytes = keptFetchMemory
+	}
 }

@@ -164,6 +164,17 @@ func TestASlowConsumerKeepsASmallWindow(t *testing.T) {
 	})
 }
 
+func TestScanFillsOnlyTheKeptPartOfTheMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSteadyStore(t)
+		s.add(1, 300, 100_000)
+		consume(t, s.reader(func(o *Options) { o.KeptBytes = 10 * mib }), 1, 0, 300, nil)
+		if kept := s.remote.metric("firn_tier_fetch_cache_bytes"); kept > 10*mib || s.usage().Bytes > 30_100_000 {
+			t.Errorf("%v bytes are kept, or some were downloaded twice", kept)
+		}
+	})
+}
+
 func TestSmallObjectsTakeOneRequestEachAndAreReadAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSteadyStore(t)

@@ -45,6 +45,7 @@ type Options struct {
 
 	Concurrency    int   // requests to the bucket at a time; 0 leaves that to the store's scheduler
 	MemoryBytes    int64 // chunks and tails that are kept or on their way
+	KeptBytes      int64 // above this use of memory, data that no stream needs is evicted; 0 is MemoryBytes
 	ReadAheadBytes int64 // ahead of one reader; if negative, only the memory limits it
 
 	// MaxTopicSeries is the number of topics above which the series of single ones are left out of the metrics.

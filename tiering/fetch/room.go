@@ -135,6 +135,9 @@ func (c *chunks) excess() (old *chunk) {
 	if old == nil && c.idleTails.bytes > c.limit/idleTailShare {
 		old = c.idleTails.first(notNewest)
 	}
+	if old == nil && c.bytes() > cmp.Or(c.reader.options.KeptBytes, c.limit) {
+		old = c.idle.first(nil)
+	}
 	for _, idle := range [...]*chunkList{&c.idle, &c.idleTails} {
 		if old == nil && c.bytes() > c.limit && idle.Len() > 0 {
 			old = idle.Front().Value.(*chunk)
