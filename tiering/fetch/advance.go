@@ -75,11 +75,11 @@ func (c *chunks) shrink(current *chunk, s *stream) {
 }
 
 // found records where the records of a read start, so that the next fetch knows them if this one does not take them.
-func (c *chunks) found(o *object, first batchAt) {
+func (c *chunks) found(o *object, first batchAt, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := o.stream; s.next.offset == o.from.offset {
-		c.advance(s, cursor{o.from.offset, extent{o.remoteSegment, first.position, first.size}})
+		c.advance(s, cursor{o.from.offset, extent{o.remoteSegment, first.position, first.size}, bytes})
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *chunks) delivered(v *visit, bytes int64, next cursor, last *chunk) ahea
 	defer c.mu.Unlock()
 	s, now := v.stream, time.Now()
 	c.use(s, now)
-	s.flow.blocked, s.flow.served = false, now
+	s.ready, s.flow.blocked, s.flow.served = false, false, now
 	if s.next.offset != v.from.offset { // a pipelined fetch has had the same records
 		return aheadPlan{}
 	}

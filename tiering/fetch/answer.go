@@ -18,10 +18,7 @@ const smallAnswer = 64 << 10
 // answer returns loaded batches for a response: a range of a cache file, a part of a chunk, or a copy where they cross
 // chunks. In the first two cases, the result takes over that chunk. Nothing is copied unless the fetch has room for it.
 func (r *Reader) answer(ctx context.Context, parts []part) (result storage.RemoteReadResult, kept *chunk, err error) {
-	size := int64(0)
-	for _, p := range parts {
-		size += p.size()
-	}
+	size := sizeOf(parts)
 	o, position := parts[0].object, parts[0].first.position
 	in := o.chunk(position)
 	start := position - in.position

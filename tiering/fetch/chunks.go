@@ -135,6 +135,8 @@ type chunks struct {
 
 	mu    sync.Mutex // guards the fields below, and all streams, flows and demands
 	known map[chunkID]*chunk
+	// offered are the chunks that the disk cache may still write, even if they are evicted. An erasure waits for them.
+	offered []*chunk
 
 	running    chunkList // being downloaded
 	needed     chunkList // data of active streams

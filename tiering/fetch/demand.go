@@ -72,7 +72,7 @@ func (c *chunks) submit(d *demand, offset int64) (cached bool) {
 		return false
 	}
 	if d.size > 0 && s.next.offset == offset {
-		c.advance(s, cursor{offset, d.extent})
+		c.advance(s, cursor{offset: offset, extent: d.extent})
 	}
 	c.enqueue(d, s.ticket)
 	p := c.planFor(d)
@@ -83,7 +83,10 @@ func (c *chunks) submit(d *demand, offset int64) (cached bool) {
 		c.grant(d, p)
 	}
 	cached = p.cost == 0 && !slices.ContainsFunc(p.present, func(k *chunk) bool { return k.list == &c.running })
-	s.missed = s.missed || !cached
+	if !cached {
+		s.missed = true
+		s.notReady()
+	}
 	return cached
 }
 

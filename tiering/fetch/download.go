@@ -71,6 +71,7 @@ func (c *chunks) startOpen(next *chunk) bool {
 func (c *chunks) startDownload(next *chunk, d *demand, tail *segment.Tail) {
 	f, from := d.stream.flow, &source{remoteSegment: d.remoteSegment, tail: tail, inHalves: d.inHalves}
 	f.running++
+	c.offered = append(c.offered, next)
 	c.assign(next, d.stream)
 	if !d.isAhead() && next.id.kind != tailChunk {
 		c.reader.options.Cache.Missed()
@@ -96,11 +97,13 @@ func (c *chunks) fetch(next *chunk, from *source, f *flow) {
 	c.settle(next, f)
 	if next.err != nil {
 		keep.Cancel()
-	} else if keep.Fill(next.data, next.origin) {
-		c.mu.Lock()
-		c.stored(next, true)
-		c.mu.Unlock()
 	}
+	written := next.err == nil && keep.Fill(next.data, next.origin)
+	c.mu.Lock()
+	if c.offered = without(c.offered, next); written {
+		c.stored(next, true)
+	}
+	c.mu.Unlock()
 	c.release(next)
 }
 

@@ -14,6 +14,9 @@ func (r *Reader) Objects() map[cache.Object]struct{} {
 	for _, known := range r.chunks.known {
 		objects[known.object()] = struct{}{}
 	}
+	for _, offered := range r.chunks.offered {
+		objects[offered.object()] = struct{}{}
+	}
 	for _, f := range r.chunks.busy {
 		for _, d := range f.queue {
 			objects[d.object()] = struct{}{}

@@ -22,9 +22,11 @@ type flow struct {
 	bytes   int64     // of the data that its streams need, and of their downloads
 	busy    bool      // it is in chunks.busy
 
+	ready   int     // streams on whose records its latest fetch counts
 	blocked bool    // its latest fetch has no records yet
 	urgent  *stream // whose read is going to end that
 	used    time.Time
+	granted time.Time // when its queue last moved
 	served  time.Time // when it last got records
 }
 
@@ -97,12 +99,13 @@ func (c *chunks) finish(d *demand, err error) {
 }
 
 // dispatch starts the queued downloads that there is memory for. The others wait for the one whose turn it is, so that
-// a large batch is not overtaken for ever. It needs mu.
+// a large batch is not overtaken for ever. Only urgent reads overtake one, until it starves. It needs mu.
 func (c *chunks) dispatch() {
 	defer c.trim()
+	var overtaken []*flow
 	for now := time.Now(); ; {
-		next := c.choose(now)
-		if next.demand == nil {
+		next := c.choose(now, overtaken)
+		if next.demand == nil || len(overtaken) > 0 && next.priority == withinShare {
 			return
 		}
 		p, f := c.planFor(next.demand), next.stream.flow
@@ -114,19 +117,23 @@ func (c *chunks) dispatch() {
 				continue
 			}
 			if !c.runsAlone(next, p) {
-				return
+				if next.size <= maxChunkBytes || now.Sub(next.waitingSince()) > starvedAfter {
+					return
+				}
+				overtaken = append(overtaken, f)
+				continue
 			}
 		}
 		if next.priority == urgent {
 			f.urgent = next.stream
 		}
-		c.busy = append(without(c.busy, f), f)
+		f.granted, c.busy = now, append(without(c.busy, f), f)
 		c.grant(next.demand, p)
 	}
 }
 
 // choose returns the demand whose turn it is, if any. It needs mu.
-func (c *chunks) choose(now time.Time) (best candidate) {
+func (c *chunks) choose(now time.Time, except []*flow) (best candidate) {
 	c.busy = slices.DeleteFunc(c.busy, func(f *flow) bool {
 		for c.stopped && len(f.queue) > 0 {
 			c.finish(f.queue[0], errStopped)
@@ -135,7 +142,8 @@ func (c *chunks) choose(now time.Time) (best candidate) {
 		return !f.busy
 	})
 	for _, f := range c.busy {
-		if next := c.nextOf(f, now); next.demand != nil && (best.demand == nil || next.goesBefore(best)) {
+		next := c.nextOf(f, now)
+		if next.demand != nil && (best.demand == nil || next.goesBefore(best)) && !slices.Contains(except, f) {
 			best = next
 		}
 	}
@@ -155,7 +163,7 @@ func (c *chunks) nextOf(f *flow, now time.Time) candidate {
 	if first.stream.lookUp && len(c.flows) == 1 { // nobody else needs the reserve
 		return candidate{first, urgent}
 	}
-	if d := f.urgentDemand(); d != nil {
+	if d := f.urgentDemand(now); d != nil {
 		return candidate{d, urgent}
 	}
 	// Together the flows offer twice what the store takes, so that its scheduler has a choice. A batch that may never
@@ -167,8 +175,9 @@ func (c *chunks) nextOf(f *flow, now time.Time) candidate {
 	return candidate{first, withinShare}
 }
 
-// urgentDemand returns the demand that a consumer without records waits for, or nil.
-func (f *flow) urgentDemand() *demand {
+// urgentDemand returns the demand that a consumer without records waits for, or nil. A queue that stands still
+// while the consumer reads other partitions from a cache becomes urgent too.
+func (f *flow) urgentDemand(now time.Time) *demand {
 	if f.waiters == 0 {
 		return nil
 	}
@@ -180,7 +189,7 @@ func (f *flow) urgentDemand() *demand {
 		if d.isAhead() || d.stream.waiters == 0 {
 			continue
 		}
-		if d.awaited || f.blocked {
+		if d.awaited || f.blocked || min(now.Sub(d.asked), now.Sub(f.granted)) > starvedAfter && f.bytes < d.size {
 			return d
 		}
 		break

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -14,6 +15,13 @@ type part struct {
 
 func (p part) size() int64 { return p.last.end() - p.first.position }
 
+func sizeOf(parts []part) (size int64) {
+	for _, p := range parts {
+		size += p.size()
+	}
+	return size
+}
+
 // join continues an answer that has reached the end of its object with the small objects that follow and are in memory.
 // It never waits. The caller closes the objects of all parts.
 func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req storage.RemoteReadRequest) []part {
@@ -21,7 +29,7 @@ func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req stora
 	if previous.last.end() < previous.object.tail.DataBytes || !previous.object.isPlain() {
 		return parts
 	}
-	left := min(int64(req.MaxBytes), maxChunkBytes) - previous.size()
+	left := min(int64(req.MaxBytes), maxChunkBytes, cmp.Or(previous.object.from.foundBytes, maxChunkBytes)) - previous.size()
 	for entry, err := range segmentsInMemory(ctx, at.tree, at.entry.EndOffset, req.UpTo) {
 		if err != nil || !isSmall(entry) || entry.DataBytes > left {
 			break

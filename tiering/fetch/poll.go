@@ -13,16 +13,18 @@ func (r *Reader) Poll(consumer any, partitions []storage.RemotePoll) (end func()
 	streams := make([]*stream, len(partitions))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	blocked := true
+	ready := 0
 	for i := range partitions {
 		p := &partitions[i]
 		streams[i] = c.streamAt(p.Partition, consumer, p.Offset, now)
 		streams[i].addWaiters(1, now)
 		p.ReadyBytes = int(c.readyBytes(streams[i], int64(p.MaxBytes)))
-		blocked = blocked && p.ReadyBytes == 0
+		if streams[i].ready = p.ReadyBytes > 0; streams[i].ready {
+			ready++
+		}
 	}
 	if len(streams) > 0 {
-		streams[0].flow.blocked = blocked
+		streams[0].flow.ready, streams[0].flow.blocked = ready, ready == 0
 	}
 	c.dispatch()
 	return func() {
@@ -30,6 +32,7 @@ func (r *Reader) Poll(consumer any, partitions []storage.RemotePoll) (end func()
 		defer c.mu.Unlock()
 		now := time.Now()
 		for _, s := range streams {
+			s.ready = false
 			s.addWaiters(-1, now)
 			c.stopIfDone(s)
 		}
@@ -43,11 +46,20 @@ func (s *stream) addWaiters(n int, now time.Time) {
 	s.used, s.flow.used = now, now
 }
 
-// readyBytes estimates what the next read of a stream returns without a download. It needs mu.
+// notReady corrects Poll, if a read does not deliver at once after all. It needs chunks.mu.
+func (s *stream) notReady() {
+	if s.ready {
+		s.flow.ready--
+		s.ready, s.flow.blocked = false, s.flow.ready == 0
+	}
+}
+
+// readyBytes estimates what the next read of a stream returns without a download. It is 0 while an earlier read waits,
+// so that the fetch takes that one over. It needs mu.
 func (c *chunks) readyBytes(s *stream, maxBytes int64) int64 {
 	next := s.next.extent
 	described := c.tailOf(next.remoteSegment)
-	if next.size == 0 || described == nil || !described.loaded {
+	if s.reads > 0 || next.size == 0 || described == nil || !described.loaded {
 		return 0
 	}
 	position := next.position
@@ -64,7 +76,7 @@ func (c *chunks) readyBytes(s *stream, maxBytes int64) int64 {
 	if position < next.end() {
 		return 0
 	}
-	return min(position, end) - next.position
+	return max(min(position, end)-next.position, min(s.next.foundBytes, maxBytes))
 }
 
 // visit is one read of a stream.
@@ -111,6 +123,7 @@ func (c *chunks) end(v *visit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := v.stream
+	s.notReady()
 	if s.reads--; v.claim == nil {
 		s.addWaiters(-1, time.Now())
 	}

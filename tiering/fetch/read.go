@@ -35,6 +35,12 @@ func (r *Reader) read(
 			if err != nil {
 				return err
 			}
+			if beyond := v.from.entry; beyond.BaseOffset >= entry.EndOffset { // an earlier read has crossed a hole
+				if listed, err := find(ctx, tree, beyond.BaseOffset); err == nil && listed.UploadID == beyond.UploadID {
+					offset = beyond.BaseOffset
+					continue
+				}
+			}
 			result, err = r.readSegment(ctx, v, segmentAt{tree, entry}, offset, req)
 			if !errors.Is(err, errHole) {
 				return err
@@ -89,7 +95,6 @@ func (r *Reader) readSegment(
 	if err != nil {
 		return result, err
 	}
-	r.chunks.found(o, first)
 	parts := []part{{object: o, first: first, last: last}}
 	if v.sequential {
 		parts = r.join(ctx, at, parts, req)
@@ -99,6 +104,7 @@ func (r *Reader) readSegment(
 			joined.object.close(nil)
 		}
 	}()
+	r.chunks.found(o, first, sizeOf(parts))
 	if result, kept, err = r.answer(ctx, parts); err != nil {
 		return result, err
 	}
@@ -131,7 +137,7 @@ func (o *object) after(ctx context.Context, last batchAt) cursor {
 			next.size = batch.size
 		}
 	}
-	return cursor{last.header.NextOffset(), next}
+	return cursor{offset: last.header.NextOffset(), extent: next}
 }
 
 // seek finds the first batch that ends after an offset, from a position on at which a batch begins.

@@ -67,11 +67,13 @@ func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
 // mayDrain reports whether memory can become free without a download, because some consumer can take its records. It
 // needs mu.
 func (c *chunks) mayDrain(p plan) bool {
-	for at := c.needed.Front(); at != nil; at = at.Next() {
-		k := at.Value.(*chunk)
-		queued := slices.ContainsFunc(k.owner.demands, func(d *demand) bool { return !d.isAhead() })
-		if !queued && !slices.Contains(p.present, k) {
-			return true
+	for _, owned := range [...]*chunkList{&c.needed, &c.yielding, &c.remainders} {
+		for at := owned.Front(); at != nil; at = at.Next() {
+			k := at.Value.(*chunk)
+			queued := slices.ContainsFunc(k.owner.demands, func(d *demand) bool { return !d.isAhead() })
+			if !queued && (owned == &c.needed || k.owner.reads > 0) && !slices.Contains(p.present, k) {
+				return true
+			}
 		}
 	}
 	return false
@@ -92,13 +94,13 @@ func (c *chunks) displace(old *chunk, by priority, now time.Time) (evicted bool)
 		return true
 	}
 	if c.spills < maxSpills {
-		c.spills, c.spilled = c.spills+1, now
+		c.spills, c.spilled, c.offered = c.spills+1, now, append(c.offered, old)
 		old.holders++
 		c.reader.work.Go(func() {
 			written := disk.ReserveNeeded(old.id.cached(), old.size).Fill(old.data, old.origin)
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.spills--
+			c.spills, c.offered = c.spills-1, without(c.offered, old)
 			c.stored(old, written)
 			old.holders--
 			c.recycle(old)

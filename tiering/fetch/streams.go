@@ -28,6 +28,8 @@ const (
 type cursor struct {
 	offset int64
 	extent // as much of the next batch as is known: all of it or its header. Empty at the end of the object.
+	// foundBytes is what a read has found here, but not delivered. The next fetch reserves that much room.
+	foundBytes int64
 }
 
 // stream is a consumer that reads a partition in order, or a look-up. Its offset identifies it, so it survives a new
@@ -46,8 +48,9 @@ type stream struct {
 	ticket    int64         // its place in the queue of its flow; 0 until it asks again after its turn
 	turnBytes int64         // returned in this turn
 
-	reads      int // in progress
-	waiters    int // fetches that wait for it
+	ready      bool // the latest fetch counts on its records
+	reads      int  // in progress
+	waiters    int  // fetches that wait for it
 	used       time.Time
 	interval   time.Duration // the longest recent time between two fetches
 	intervalAt time.Time
