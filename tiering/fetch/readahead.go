@@ -15,7 +15,7 @@ const (
 	// tailWindows is how far beyond the window manifest objects and tails are read. The window would otherwise stand
 	// still at each border for two round trips.
 	tailWindows = 2
-	// windowGrowth multiplies the window of a consumer that had to wait: three waits take it from one chunk to 256 MiB.
+	// windowGrowth multiplies the window of a consumer that had to wait: three waits take it to maxWindow.
 	windowGrowth = 4
 	// unusedAfter is how long a chunk may wait for its consumer before the window shrinks.
 	unusedAfter = 500 * time.Millisecond
@@ -23,8 +23,8 @@ const (
 	congestedAfter = 1500 * time.Millisecond
 	// congestedWindow is the window that still keeps such a link busy.
 	congestedWindow = 4 * maxChunkBytes
-	// maxWindow is for all streams of a flow, and keeps all of a store's requests busy. More would only use memory.
-	maxWindow = 64 * maxChunkBytes
+	// maxWindow is for all streams of a flow, and keeps all of a store's requests busy when it is read in halves.
+	maxWindow = 32 * maxChunkBytes
 	// A consumer that waits although its window has all the memory it can get, and at least halvesFromWindow, has its
 	// next halvesFor chunks downloaded in halves, unless downloads take so long that the link must be the limit.
 	halvesFromWindow = 16 * maxChunkBytes
