@@ -12,7 +12,7 @@ gc.disable()  # messages have no cycles, and scanning them takes time
 brokers, topic = sys.argv[1:3]
 partitions, left = map(int, sys.argv[3:])
 positions, sums, assigned = [0] * partitions, [0] * partitions, []
-consumer = Consumer({"bootstrap.servers": brokers, "group.id": "librdkafka", "auto.offset.reset": "earliest"})
+consumer = Consumer({"bootstrap.servers": brokers, "group.id": brokers, "auto.offset.reset": "earliest"})
 consumer.subscribe([topic], on_assign=lambda *_: assigned.append(time.monotonic()))
 while left > 0:
     messages = consumer.consume(min(left, 1000), 120)

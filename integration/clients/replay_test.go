@@ -38,6 +38,7 @@ const (
 // Each consumer gets a new process with default settings and empty caches. Its arguments are the brokers, the topic,
 // and the numbers of partitions and records. It checks the order of the offsets, and prints the seconds since its
 // assignment and then a line for each partition: its number, its end offset, and the CRC-32 of its values as lines.
+// Its group is named after the brokers, because a read replica would continue a group of its source.
 func TestLongReplayOfColdPartitionsIsExact(t *testing.T) {
 	s3, dir := process.ServeS3(t, "history"), t.TempDir()
 	url := s3.URL("history", "firn")

@@ -22,7 +22,7 @@ public class Replay implements ConsumerRebalanceListener {
         CRC32[] sums = new CRC32[partitions];
         Arrays.setAll(sums, partition -> new CRC32());
         Map<String, Object> settings =
-                Map.of("bootstrap.servers", brokers, "group.id", "java", "auto.offset.reset", "earliest");
+                Map.of("bootstrap.servers", brokers, "group.id", brokers, "auto.offset.reset", "earliest");
         try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.subscribe(List.of(topic), this);
             while (left > 0) {
