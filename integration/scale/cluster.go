@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -38,7 +39,7 @@ func Run(t *testing.T, nodes int, settings []string, body func(*Cluster)) {
 		}
 		c.Host = c.Hosts[0]
 		testbed.OnAll(c.Hosts, (*testbed.Host).Start)
-		time.Sleep(10 * time.Second)
+		c.Must(retry.Sleep(c.Context(), 10*time.Second))
 		body(c)
 	})
 }
@@ -81,7 +82,7 @@ type History func(topic string, partition kafka.TopicIDPartition) []command.Item
 func (c *Cluster) Seed(name string, partitions int, history History) kafka.TopicID {
 	const partitionsPerCommand = 50
 	c.Create(name+"-placement", int32(len(c.Hosts)))
-	time.Sleep(time.Second)
+	c.Must(retry.Sleep(c.Context(), time.Second))
 	placement, _ := c.Image().Topic(name + "-placement")
 	id := kafka.NewUUID()
 	for first := 0; first < partitions; first += partitionsPerCommand {
@@ -101,7 +102,7 @@ func (c *Cluster) Seed(name string, partitions int, history History) kafka.Topic
 		c.Must(err)
 		c.Must(results.([]command.TopicResult)[0].Err)
 	}
-	time.Sleep(time.Minute) // the logs read their newest tails
+	c.Must(retry.Sleep(c.Context(), time.Minute)) // the logs read their newest tails
 	c.Store.TakeUsage()
 	return id
 }

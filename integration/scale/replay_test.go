@@ -5,6 +5,7 @@ package scale
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,6 +92,7 @@ func TestReplayMovesStoppedChunksToTheDiskCache(t *testing.T) {
 					r.Errorf("%.0f MB/s, or nothing has moved to the disk", rate)
 				}
 				first.run(200, time.Second)
+				synctest.Wait()
 				r.Equal("bytes downloaded again", r.Store.TakeUsage().Reads(Repeated).Bytes, 0)
 			})
 		})
