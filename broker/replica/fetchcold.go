@@ -198,7 +198,7 @@ func (f *Fetch) coldArrived(cold []coldRead) bool {
 // addCold puts what has arrived into the results, as long as the bounds allow it, and gives up the rest.
 func (f *Fetch) addCold(results []FetchResult) {
 	cold := f.abandonCold()
-	left := f.params.MaxBytes
+	left, claimed := f.params.MaxBytes, f.remoteBytes()
 	empty := true
 	for i := range results {
 		left -= results[i].Size()
@@ -211,8 +211,12 @@ func (f *Fetch) addCold(results []FetchResult) {
 		}
 		delete(cold, f.partitions[i].Partition)
 		size := read.result.Size()
+		fits := size <= left-claimed || empty && claimed == 0
+		if read.remote {
+			fits, claimed = size <= left || empty, claimed-size
+		}
 		switch {
-		case results[i].Size() > 0 || results[i].Err != nil || results[i].Referral != NoReferral || size > left && !empty:
+		case results[i].Size() > 0 || results[i].Err != nil || results[i].Referral != NoReferral || !fits:
 			read.release() // it is there by now without it, or not at all, or too much
 		case read.err != nil:
 			results[i] = failed(read.err)
