@@ -149,12 +149,14 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return result, nil
 	}
 	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
-	// An idle partition does not take the log's lock.
-	if params.Follower != nil && params.tally == nil && (result.Size() > 0 || cold != nil) {
+	if params.sendsEpochs() && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
 		result.Epochs = epochsAhead(log, f)
 	}
 	return result, cold
 }
+
+// sendsEpochs reports whether a result goes to a follower, instead of only being counted.
+func (p *FetchParams) sendsEpochs() bool { return p.Follower != nil && p.tally == nil }
 
 func isInPendingGap(log *storage.Log, f *FetchPartition) bool {
 	return f.Offset > log.EndOffset() && f.Offset <= f.Partition.state.Load().ceiling()

@@ -29,7 +29,8 @@ func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req stora
 	if previous.last.end() < previous.object.tail.DataBytes || !previous.object.isPlain() {
 		return parts
 	}
-	left := min(int64(req.MaxBytes), maxChunkBytes, cmp.Or(previous.object.from.foundBytes, maxChunkBytes)) - previous.size()
+	reserved := cmp.Or(previous.object.from.foundBytes, maxChunkBytes)
+	left := min(int64(req.MaxBytes), maxChunkBytes, reserved) - previous.size()
 	for entry, err := range segmentsInMemory(ctx, at.tree, at.entry.EndOffset, req.UpTo) {
 		if err != nil || !isSmall(entry) || entry.DataBytes > left {
 			break

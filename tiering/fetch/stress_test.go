@@ -133,6 +133,7 @@ func consumeRandomly(c *poller, random *rand.Rand) {
 		case action == 3:
 			disconnect()
 			ctx, disconnect = context.WithCancel(c.t.Context())
+			c.t.Cleanup(disconnect)
 		}
 	}
 }
