@@ -54,7 +54,7 @@ func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, el
 		kept.Partitions = append(kept.Partitions, p)
 		t.storeDeletedPartition(tp, p, deleted.Uploads[i])
 		for _, item := range t.items(tp) {
-			deleted.WaitMs = max(deleted.WaitMs, waitFor(deleted, item.Summary().MinTimestamp))
+			t.extendWait(deleted, item)
 		}
 	}
 	deleted.Topic = &kept
@@ -75,6 +75,14 @@ func lastUploaders(p *image.Partition) (brokers []kafka.BrokerID, unsure bool) {
 		}
 	}
 	return brokers, unsure
+}
+
+// extendWait makes a deleted topic wait as long as the records of an item require. Below level 10, a segment that
+// compaction has emptied counts as records of unknown age.
+func (t *transition) extendWait(deleted *image.DeletedTopic, item command.Item) {
+	if sum := item.Summary(); sum.DataBytes > 0 || t.image.FeatureLevel(command.Feature) < command.Level10 {
+		deleted.WaitMs = max(deleted.WaitMs, waitFor(deleted, sum.MinTimestamp))
+	}
 }
 
 // waitFor returns the wait for a record with a timestamp: a tenth of its age at the deletion, or the longest wait if
@@ -160,7 +168,7 @@ func (t *transition) commitLastUpload(cmd command.CommitLastUpload) error {
 	deleted.WaitMs = max(deleted.WaitMs, min(elapsedMs-deleted.ElapsedMs+deleted.MinWaitMs, deleted.MaxWaitMs))
 	for _, entry := range cmd.Entries {
 		t.batch.Set(state.SpaceTier, headKey(cmd.Partition, entry.BaseOffset), entry.AppendTo(nil))
-		deleted.WaitMs = max(deleted.WaitMs, waitFor(&deleted, entry.Summary().MinTimestamp))
+		t.extendWait(&deleted, entry)
 	}
 	t.storeDeletedPartition(cmd.Partition, &p, upload)
 	t.storeDeleted(&deleted, elapsedMs)
