@@ -23,7 +23,7 @@ const (
 	congestedAfter = 1500 * time.Millisecond
 	// congestedWindow is the window that still keeps such a link busy.
 	congestedWindow = 4 * maxChunkBytes
-	// maxWindow is for all streams of a flow, and keeps all of a store's requests busy when it is read in halves.
+	// maxWindow is for all streams together, and keeps all of a store's requests busy when it is read in halves.
 	maxWindow = 32 * maxChunkBytes
 	// A consumer that waits although its window has all the memory it can get, and at least halvesFromWindow, has its
 	// next halvesFor chunks downloaded in halves, unless downloads take so long that the link must be the limit.
@@ -83,7 +83,8 @@ func (c *chunks) planAhead(s *stream, last *chunk, now time.Time) (p aheadPlan) 
 		return p
 	}
 	p = aheadPlan{next: s.next, position: last.end(), chunkBytes: maxChunkBytes}
-	most := min(c.share(), max(limit, maxWindow)) / int64(s.flow.streams)
+	flowWindow := max(c.reader.options.ReadAheadBytes, maxWindow/int64(len(c.flows)))
+	most := min(c.share(), flowWindow) / int64(s.flow.streams)
 	if c.kindFor(s) == smallChunk {
 		p.chunkBytes, most = minChunkBytes, most/minChunkBytes*minChunkBytes-minChunkBytes
 	}
