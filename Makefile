@@ -45,7 +45,7 @@ REPLAY_MB ?= 5000
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The scenarios of one cluster in fake time.
-SCENARIOS := ./integration $(addprefix ./integration/,erasure recovery registry undo)
+SCENARIOS := ./integration $(addprefix ./integration/,erasure recovery registry repair undo)
 # The packages whose tests need no other program, even with the tag integration.
 IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.

@@ -54,6 +54,16 @@ const (
 	ImportTrustsPosition = false
 	// RecoveryKeepsOutdated has a quorum recovery keep the survivor's ACLs and topics, and add no gap to schema ids.
 	RecoveryKeepsOutdated = false
+	// ServeUnchecked makes a log serve sealed segments without checking them.
+	ServeUnchecked = false
+	// NoLocalRepair makes a replica keep a corrupt segment although another copy is intact.
+	NoLocalRepair = false
+	// NoObjectRepair makes a leader leave a missing or corrupt object as it is.
+	NoObjectRepair = false
+	// RetentionTrustsUpload makes local retention delete segments without confirming their objects.
+	RetentionTrustsUpload = false
+	// NoShardRepair makes new checkpoints keep naming a lost shard.
+	NoShardRepair = false
 )
 
 // Stall is where the simulation holds a goroutine up now and then, as a busy machine does, whatever is broken. In fake

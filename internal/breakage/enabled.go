@@ -36,6 +36,11 @@ var (
 	RestoreReusesOffsets      = chosen == "restore-reuses-offsets"
 	ImportTrustsPosition      = chosen == "import-trusts-position"
 	RecoveryKeepsOutdated     = chosen == "recovery-keeps-outdated"
+	ServeUnchecked            = chosen == "serve-unchecked"
+	NoLocalRepair             = chosen == "no-local-repair"
+	NoObjectRepair            = chosen == "no-object-repair"
+	RetentionTrustsUpload     = chosen == "retention-trusts-upload"
+	NoShardRepair             = chosen == "no-shard-repair"
 )
 
 // Stall holds up one caller of ten. The fake time says which, so that a seed decides it.
