@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
+	"github.com/firnlog/firn/tiering/verify"
 )
 
 // Loss is the lost offsets of a partition.
@@ -56,8 +57,8 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 // confirmTimeout ends a confirmation that makes no progress.
 const confirmTimeout = 30 * time.Second
 
-// confirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to).
-func (m *Manager) confirmRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
+// ConfirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to).
+func (m *Manager) ConfirmRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
 	ctx, cancel := watchdog.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	if m.options.Claim != nil {
@@ -86,6 +87,29 @@ func (m *Manager) confirmRemote(ctx context.Context, id kafka.TopicIDPartition, 
 	}
 	window := limit.Window[command.SegmentEntry]{Items: objectstore.MaxRequests}
 	for _, err := range limit.Ordered(ctx, window, tree.Segments(ctx, max(from, tree.Start), to), confirm) {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// VerifyRemote is ConfirmRemote that also downloads the objects and checks all their checksums.
+func (m *Manager) VerifyRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
+	if err := m.ConfirmRemote(ctx, id, from, to); err != nil {
+		return err
+	}
+	ctx, cancel := watchdog.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	tree, err := m.manifests.Get(ctx, id)
+	if err != nil {
+		return err
+	}
+	examiner := verify.NewExaminer(m.options.Bucket, 0, m.options.Heavy)
+	for entry, err := range tree.Segments(ctx, max(from, tree.Start), to) {
+		if err == nil {
+			err = examiner.Examine(ctx, tree.Key(entry), entry, verify.Data)
+		}
 		if err != nil {
 			return err
 		}

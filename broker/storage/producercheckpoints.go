@@ -36,6 +36,18 @@ func (l *Log) ProducerSnapshotAt(offset int64) ([]byte, error) {
 	return snapshot, nil
 }
 
+// ReplayProducerSnapshot is ProducerSnapshotAt for any local offset. Inside a segment, it reads the batches before it.
+func (l *Log) ReplayProducerSnapshot(offset int64) ([]byte, error) {
+	if snapshot, err := l.ProducerSnapshotAt(offset); !errors.Is(err, kafka.OffsetOutOfRange) {
+		return snapshot, err
+	}
+	state, err := l.producersAt(offset)
+	if err != nil {
+		return nil, fmt.Errorf("producer state of %s at offset %d: %w", l.topicPartition, offset, err)
+	}
+	return AppendProducerSnapshot(nil, state.snapshot()), nil
+}
+
 func (l *Log) producerSnapshotAt(offset int64) ([]byte, error) {
 	if snapshot := l.currentSnapshot(offset); snapshot != nil {
 		return snapshot, nil

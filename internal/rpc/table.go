@@ -29,6 +29,8 @@ const (
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
 	DropRemote       Kind = 'Y' // gives up records so that disabling tiered storage finishes; needs feature level 9
 	ErasureLogs      Kind = 'E' // high watermarks, local batches or a roll, for an erasure; needs feature level 6
+	DamagedObjects   Kind = 'D' // tells a replica of missing or corrupt objects
+	ReplicaRecords   Kind = 'p' // the state and batches of a local log, to repair an object
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request of the export to a table; needs feature level 4
 	DeadLetters      Kind = 'q' // appends the dead letters of a share group; needs feature level 7
@@ -101,6 +103,8 @@ func Table() []Spec {
 		{Pack, "Pack", ToBroker, JSON, "0.4"},
 		{DropRemote, "DropRemote", ToBroker, JSON, "0.5"},
 		{ErasureLogs, "ErasureLogs", ToBroker, Gob, "0.4"},
+		{DamagedObjects, "DamagedObjects", ToBroker, Gob, "0.6"},
+		{ReplicaRecords, "ReplicaRecords", ToBroker, Gob, "0.6"},
 		{TableStatus, "TableStatus", ToBroker, JSON, "0.4"},
 		{TableRead, "TableRead", ToBroker, Binary, "0.4"},
 		{DeadLetters, "DeadLetters", ToBroker, Gob, "0.4"},

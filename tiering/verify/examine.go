@@ -7,7 +7,11 @@ import (
 	"io"
 	"iter"
 
+	"golang.org/x/sync/semaphore"
+
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -22,48 +26,77 @@ const (
 	blockBytes, blocksAtOnce = 2 << 20, 8
 )
 
+// Examiner reads remote segments and checks them, with bounded memory. Its methods may be called concurrently.
+type Examiner struct {
+	bucket segment.Getter
+	budget *limit.Bytes
+	memory *semaphore.Weighted // of readsBytes
+	codec  *segment.Codec
+	onRead func(bytes int64)
+}
+
+// NewExaminer returns an Examiner. A rate of 0 is no limit, and pace may be nil.
+func NewExaminer(bucket segment.Getter, bytesPerSecond int64, pace *heavy.Budget) *Examiner {
+	return &Examiner{
+		bucket: bucket, budget: limit.NewBytes(float64(bytesPerSecond)), memory: semaphore.NewWeighted(readsBytes),
+		codec: segment.NewCodec(pace), onRead: func(int64) {},
+	}
+}
+
+// Examine checks a segment at the depth Tails or Data. It returns a *segment.CorruptError if that is not the object
+// which the manifest describes.
+func (e *Examiner) Examine(ctx context.Context, key segment.Key, entry command.SegmentEntry, depth Depth) error {
+	tail, err := e.readTail(ctx, key.String(), entry, depth)
+	if errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, objectstore.ErrUnavailable) {
+		return &segment.CorruptError{Err: err}
+	}
+	if err != nil {
+		return err
+	}
+	if told := tail.Entry(); !sameSegment(told, entry) || tail.Partition != key.Partition {
+		return &segment.CorruptError{Err: fmt.Errorf("its tail describes %+v, but the manifest lists %+v", told, entry)}
+	}
+	return nil
+}
+
 // reserve waits for the memory to read so many bytes.
-func (v *Verifier) reserve(ctx context.Context, bytes int64) (leave func(), err error) {
+func (e *Examiner) reserve(ctx context.Context, bytes int64) (leave func(), err error) {
 	bytes = min(max(bytes, minReadBytes), readsBytes)
-	return func() { v.memory.Release(bytes) }, v.memory.Acquire(ctx, bytes)
+	return func() { e.memory.Release(bytes) }, e.memory.Acquire(ctx, bytes)
 }
 
 // examine looks into a segment.
-func (p *partition) examine(ctx context.Context, key string, entry command.SegmentEntry) ([]Finding, error) {
-	tail, err := p.readTail(ctx, key, entry)
-	switch {
-	case segment.IsCorrupt(err), errors.Is(err, io.ErrUnexpectedEOF):
-		return p.finding(Damaged, entry, key, err.Error()), nil
+func (p *partition) examine(ctx context.Context, key segment.Key, entry command.SegmentEntry) ([]Finding, error) {
+	switch err := p.Examine(ctx, key, entry, p.depth); {
+	case segment.IsCorrupt(err):
+		return p.finding(Damaged, entry, key.String(), err.Error()), nil
 	case errors.Is(err, objectstore.ErrArchived):
-		return p.finding(Missing, entry, key, err.Error()), nil
+		return p.finding(Missing, entry, key.String(), err.Error()), nil
 	case errors.Is(err, objectstore.ErrNotFound):
 		return nil, nil // the listing has told, or it was collected meanwhile
-	case err != nil:
+	default:
 		return nil, err
 	}
-	if told := tail.Entry(); !sameSegment(told, entry) || tail.Partition != p.tp {
-		detail := fmt.Sprintf("its tail describes %+v, but the manifest lists %+v", told, entry)
-		return p.finding(Damaged, entry, key, detail), nil
-	}
-	return nil, nil
 }
 
 // readTail returns the tail of a segment. At depth Data, it also verifies the rest.
-func (p *partition) readTail(ctx context.Context, key string, entry command.SegmentEntry) (*segment.Tail, error) {
+func (e *Examiner) readTail(ctx context.Context, key string, entry command.SegmentEntry, depth Depth) (
+	*segment.Tail, error,
+) {
 	bytes := int64(entry.TailBytes)
-	if p.depth == Data {
+	if depth == Data {
 		bytes += min(entry.DataBytes, blockBytes*blocksAtOnce)
 	}
-	leave, err := p.reserve(ctx, bytes)
+	leave, err := e.reserve(ctx, bytes)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
-	if p.depth != Data {
-		defer p.read(bytes)
-		return segment.ReadTail(ctx, p.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
+	if depth != Data {
+		defer e.onRead(bytes)
+		return segment.ReadTail(ctx, e.bucket, key, entry.ObjectBytes, entry.TailBytes)
 	}
-	r := &objectReader{verifier: p.Verifier, ctx: ctx, key: key, size: entry.ObjectBytes}
+	r := &objectReader{examiner: e, ctx: ctx, key: key, size: entry.ObjectBytes}
 	if r.size > blockBytes {
 		r.end.position = max(r.size-int64(entry.TailBytes), 0)
 	}
@@ -74,7 +107,7 @@ func (p *partition) readTail(ctx context.Context, key string, entry command.Segm
 	var stop func()
 	r.next, stop = iter.Pull2(limit.Ordered(ctx, window, r.spans, r.get))
 	defer stop()
-	return p.codec.Verify(ctx, r, r.size)
+	return e.codec.Verify(ctx, r, r.size)
 }
 
 func sameSegment(a, b command.SegmentEntry) bool {
@@ -99,7 +132,7 @@ func (b block) endPosition() int64 { return b.position + int64(len(b.data)) }
 
 // objectReader reads an object within the budget. It expects the data to be read in order, and reads ahead.
 type objectReader struct {
-	verifier *Verifier
+	examiner *Examiner
 	ctx      context.Context
 	key      string
 	size     int64
@@ -151,13 +184,14 @@ func (r *objectReader) blockAt(s span) (block, error) {
 }
 
 func (r *objectReader) get(ctx context.Context, s span) (block, error) {
-	if _, err := r.verifier.budget.Spend(ctx, s.to-s.from); err != nil {
+	if _, err := r.examiner.budget.Spend(ctx, s.to-s.from); err != nil {
 		return block{}, err
 	}
 	data := make([]byte, s.to-s.from)
-	if _, err := r.verifier.options.Bucket.Get(ctx, r.key, s.from, data); err != nil {
+	if _, err := r.examiner.bucket.Get(ctx, r.key, s.from, data); err != nil {
 		return block{}, err
 	}
-	r.verifier.read(s.to - s.from)
+	watchdog.Progress(ctx)
+	r.examiner.onRead(s.to - s.from)
 	return block{s.from, data}, nil
 }

@@ -138,7 +138,7 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 		return next, end, nil
 	}
 	return next, end, check(ctx, p, segments, func(ctx context.Context, entry command.SegmentEntry) ([]Finding, error) {
-		return p.examine(ctx, tree.Key(entry).String(), entry)
+		return p.examine(ctx, tree.Key(entry), entry)
 	})
 }
 

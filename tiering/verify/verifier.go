@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
@@ -21,7 +20,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Metadata says which objects there ought to be, and which may be.
@@ -142,12 +140,10 @@ var ErrBusy = errors.New("a verification is already in progress: see `firn tier 
 
 // Verifier verifies the bucket. Its methods may be called concurrently.
 type Verifier struct {
+	*Examiner
 	options Options
 	metrics metrics
-	budget  *limit.Bytes
-	memory  *semaphore.Weighted // of readsBytes
-	garbage *limit.Gate         // for one copy of the list of garbage
-	codec   *segment.Codec
+	garbage *limit.Gate   // for one copy of the list of garbage
 	wake    chan struct{} // has room for one: there may be something new to do
 
 	mu       sync.Mutex // guards the fields below
@@ -162,9 +158,9 @@ type flow struct{}
 func New(options Options) *Verifier {
 	v := &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
-		budget: limit.NewBytes(float64(options.BytesPerSecond)), codec: segment.NewCodec(options.Heavy),
-		memory: semaphore.NewWeighted(readsBytes), garbage: limit.NewGate(1),
+		Examiner: NewExaminer(options.Bucket, options.BytesPerSecond, options.Heavy), garbage: limit.NewGate(1),
 	}
+	v.onRead = v.read
 	v.load()
 	return v
 }
