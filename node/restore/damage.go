@@ -9,6 +9,10 @@ import (
 // checkDamage rejects a plan that lacks records because objects are missing or corrupt. They can be repaired only
 // before the restored cluster continues the log without them.
 func checkDamage(planned *plan.Plan) error {
+	if len(planned.LostShards) > 0 {
+		return fmt.Errorf("every checkpoint of cluster %s has a missing or corrupt shard: `firn restore --dry-run` shows "+
+			"what that costs; repair it and run the restore again, or add --allow-damaged", planned.Cluster.Hex())
+	}
 	count, first := 0, ""
 	for i := range planned.Topics {
 		topic := &planned.Topics[i]

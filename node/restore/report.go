@@ -49,6 +49,9 @@ type RestoreReport struct {
 	OtherNodes  bool `json:"other_nodes"`
 	// RestoredBefore says that the old cluster was itself created by a restore, and has uploaded nothing since.
 	RestoredBefore bool `json:"restored_before"`
+	// LostShards names the missing or corrupt shards of the checkpoint, and the consequences. A partition whose manifest
+	// was rebuilt says so in its Damaged.
+	LostShards []string `json:"lost_shards,omitempty"`
 }
 
 // The values of RestoreReport.OffsetsReused.
@@ -142,6 +145,9 @@ func newReport(from *plan.Plan) *RestoreReport {
 		Groups: len(from.Groups), NextProducerID: from.NextProducerID,
 		CompleteUntil: timeText(from.CompleteUntil), RewoundTo: timeText(from.RewoundAt), Rewinds: []RestoreClamp{},
 		DeletedTopics: []RestoredTopic{}, Limits: []RestoreLimit{}, RestoredBefore: from.RepeatsRestore(),
+	}
+	if report.LostShards = from.LostShards; len(report.LostShards) > 0 {
+		report.CompleteUntil = ""
 	}
 	if report.Damaged == nil {
 		report.Damaged = []string{}

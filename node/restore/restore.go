@@ -32,7 +32,7 @@ type RestoreOptions struct {
 	// which every partition is complete. Groups then process again the records whose results may be lost.
 	RewindGroups bool
 	RewindTo     time.Time
-	// AllowDamaged restores although segments are missing or corrupt. The report lists them.
+	// AllowDamaged restores although segments or checkpoint shards are missing or corrupt. The report lists them.
 	AllowDamaged bool
 	// ReuseOffsets gives new records the offsets of lost ones, instead of leaving a gap. A reader that has stored such
 	// an offset skips new records.
@@ -115,10 +115,15 @@ type restoration struct {
 }
 
 func (r *restoration) makePlan(ctx context.Context) (err error) {
-	r.plan, err = plan.MakePlan(ctx, plan.Options{
+	options := plan.Options{
 		Bucket: r.bucket, Cluster: r.options.Cluster, Topics: r.options.Topics,
-		RewindGroups: r.options.RewindGroups, RewindTo: r.options.RewindTo,
-	})
+		RewindGroups: r.options.RewindGroups, RewindTo: r.options.RewindTo, Salvage: r.options.AllowDamaged,
+	}
+	r.plan, err = plan.MakePlan(ctx, options)
+	if errors.Is(err, checkpoint.ErrNone) && !options.Salvage { // to show what AllowDamaged would restore
+		options.Salvage = true
+		r.plan, err = plan.MakePlan(ctx, options)
+	}
 	if err == nil && r.succeeds() {
 		err = r.succession().PassReplaced(ctx, r.bucket, r.plan)
 	}

@@ -22,6 +22,10 @@ type Checkpoint struct {
 	Erasures    []*image.Erasure
 	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
 	Damaged []string
+	// LostShards names the shards that Salvage could not read, and the consequences. LostWatermarks says that some
+	// watermarks are therefore old or missing.
+	LostShards     []string
+	LostWatermarks bool
 
 	byID  map[kafka.TopicID]*Topic
 	image *image.Image
@@ -129,6 +133,7 @@ type Partition struct {
 	Undo        image.Undo     // with the times that were left when the shard was written
 	Ceiling     int64          // as in image.TierState
 	Watermark   Watermark
+	Rebuilt     string // what the operator must know if Salvage has rebuilt the manifest
 }
 
 // Watermark is how far the log of a tiered partition had come when it was last reported. It needs feature level 9.

@@ -21,7 +21,7 @@ func (w *Writer) load(ctx context.Context) error {
 		return err
 	}
 	w.roots, w.orphans, w.force = nil, nil, true // whether the newest one was recorded is not known
-	w.strays, w.sweptAt, w.access = nil, time.Time{}, nil
+	w.strays, w.sweptAt, w.checkAt, w.access = nil, time.Time{}, time.Time{}, nil
 	w.tracker.dirtyAll() // the newest one that can be read may be older than the last one written
 	if w.lost {
 		if keys, err = w.recordedOrOlder(keys); err != nil {
@@ -36,12 +36,12 @@ func (w *Writer) load(ctx context.Context) error {
 			continue
 		case errors.As(err, &corrupt):
 			w.options.Logger.Error("failed to read a checkpoint in the bucket; using other checkpoints", "err", err)
-			w.orphans = append(w.orphans, object.Key)
+			w.orphans, w.rootDamaged = append(w.orphans, object.Key), true
 			continue
 		case err != nil:
 			return fmt.Errorf("read the checkpoints of this cluster: %w", err)
 		}
-		w.roots = append(w.roots, root)
+		w.roots, w.rootDamaged = append(w.roots, root), false
 	}
 	err = w.loadWatermarks(ctx)
 	w.loaded = err == nil

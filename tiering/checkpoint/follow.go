@@ -85,6 +85,10 @@ func (w *Writer) Answer(_ context.Context, from kafka.BrokerID, question []byte)
 	case questionVersion:
 	case watermarksVersion:
 		return w.answerWatermarks(from, &c)
+	case checkVersion:
+		w.suspected.Store(true)
+		w.tracker.nudge()
+		return nil, nil
 	default:
 		c.Fail(fmt.Sprintf("version %d is not supported by release %s", version, buildinfo.Release))
 	}

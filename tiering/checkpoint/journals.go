@@ -174,7 +174,8 @@ func (w *Writer) writeJournals(ctx context.Context) ([]report, error) {
 				return nil
 			}
 			last := w.reported[s.shardID]
-			if last.epoch != journal.Epoch || last.ref.digest != digest || time.Since(last.writtenAt) > reportedFor {
+			if last.epoch != journal.Epoch || last.ref.digest != digest || time.Since(last.writtenAt) > reportedFor ||
+				listed[s.shardID].id == last.ref.id { // the controller has found it damaged
 				last = report{epoch: journal.Epoch, writtenAt: time.Now()}
 				last.ref, err = puts.start(s.shardID, version, contents, digest)
 			}

@@ -5,6 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type metrics struct {
 	written    prometheus.Counter
 	errors     prometheus.Counter
+	repairs    prometheus.Counter
 	bytes      prometheus.Counter
 	index      prometheus.Gauge
 	lastTime   prometheus.Gauge
@@ -18,6 +19,8 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 			Name: "firn_tier_checkpoints_total", Help: "Cluster checkpoints written to the bucket."}),
 		errors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoint_errors_total", Help: "Checkpoints that failed and will be retried."}),
+		repairs: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "firn_tier_checkpoint_repairs_total", Help: "Missing or corrupt checkpoint objects that were replaced."}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoint_bytes_total", Help: "Bytes of checkpoints written to the bucket."}),
 		index: prometheus.NewGauge(prometheus.GaugeOpts{
@@ -33,7 +36,7 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 			Help: "1 while the bucket is the wrong one, is ahead of the node or belongs to another cluster."}),
 	}
 	if registerer != nil {
-		registerer.MustRegister(m.written, m.errors, m.bytes, m.index, m.lastTime, m.superseded, m.notOwner)
+		registerer.MustRegister(m.written, m.errors, m.repairs, m.bytes, m.index, m.lastTime, m.superseded, m.notOwner)
 	}
 	return m
 }

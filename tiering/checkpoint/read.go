@@ -196,7 +196,8 @@ func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID
 	return root, nil
 }
 
-func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ref *shardRef) (*shard, error) {
+// getShard reads the object of a shard, and compares its checksum.
+func getShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ref *shardRef) ([]byte, error) {
 	key := ref.key(cluster)
 	data, err := get(ctx, bucket, key, ref.bytes)
 	if err != nil {
@@ -206,12 +207,20 @@ func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 		return nil, &CorruptError{Key: key, Err: fmt.Errorf("the root lists checksum %08x but the computed checksum is %08x",
 			ref.checksum, got)}
 	}
+	return data, nil
+}
+
+func readShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ref *shardRef) (*shard, error) {
+	data, err := getShard(ctx, bucket, cluster, ref)
+	if err != nil {
+		return nil, err
+	}
 	read, err := parseShard(data, cluster, ref.shardID)
 	if _, unparsed := errors.AsType[*command.CorruptError](err); unparsed { // although both checksums match
 		err = fmt.Errorf("%w: %w", err, ErrNewerFormat)
 	}
 	if err != nil {
-		return nil, &CorruptError{Key: key, Err: err}
+		return nil, &CorruptError{Key: ref.key(cluster), Err: err}
 	}
 	return read, nil
 }

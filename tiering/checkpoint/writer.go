@@ -31,6 +31,7 @@ type Writer struct {
 	// succeeded is when a round last came to its end, or the writer was made.
 	succeeded atomic.Pointer[time.Time]
 	hurried   atomic.Bool   // HurryOffsets was called since the last round
+	suspected atomic.Bool   // a verification has found damage since the last round
 	urgent    chan struct{} // has a token after an urgent change
 	progress  progress
 	ledger    ledger
@@ -55,6 +56,9 @@ type Writer struct {
 	sweptAt        time.Time           // when the bucket was searched for such shards
 
 	access *image.AccessVersion // that the newest checkpoint has; nil: not known
+
+	checkAt     time.Time // when the newest checkpoint is read back next
+	rootDamaged bool      // its root was unreadable
 }
 
 // NewWriter makes a writer. Nothing happens before Run.
@@ -156,10 +160,14 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 
 // pause is how long there is nothing to do if nobody asks.
 func (w *Writer) pause() time.Duration {
+	wait := w.options.Interval
 	if until := w.untilOffsets(); until > 0 && w.level() > 0 {
-		return until
+		wait = until
 	}
-	return w.options.Interval
+	if until := time.Until(w.checkAt); until > 0 && w.loaded {
+		return min(wait, until)
+	}
+	return wait
 }
 
 // stop ends the waits for a checkpoint. The next round checks again, since an operator may have removed the cause.
@@ -214,6 +222,7 @@ func (w *Writer) write(ctx context.Context) (err error) {
 	if err := w.load(ctx); err != nil {
 		return err
 	}
+	w.checkNewest(ctx)
 	img, dirty, asked := w.tracker.take()
 	defer func() {
 		if err != nil {
@@ -251,7 +260,9 @@ func (w *Writer) write(ctx context.Context) (err error) {
 	}
 	w.tracker.cover(img.Index)
 	w.tracker.answer(asked)
-	w.metrics.lastTime.SetToCurrentTime()
+	if !slices.ContainsFunc(next.shards, isDamaged) {
+		w.metrics.lastTime.SetToCurrentTime()
+	}
 	return w.clean(ctx)
 }
 
@@ -386,6 +397,7 @@ func (w *Writer) writeRoot(ctx context.Context, root *Root) error {
 	if err := putObject(ctx, w.options.Bucket, root.Key(), object); err != nil {
 		return fmt.Errorf("write a checkpoint: %w", err)
 	}
+	w.countRepairs(root)
 	w.roots, w.force = append(w.roots, root), true
 	w.metrics.written.Inc()
 	w.metrics.bytes.Add(float64(len(object)))

@@ -41,7 +41,8 @@ func (p *Partition) Unrestored() []Range {
 // SetCeilings keeps new records from getting the offsets of lost ones. It is for a cluster at feature level 9.
 func (p *Plan) SetCeilings() {
 	// The reported margin only covers the time until the next checkpoint, and older levels report none.
-	unbounded := len(p.Damaged) > 0 || p.unreadableSuccessor || p.Checkpoint.FeatureLevel < command.Level9
+	unbounded := len(p.Damaged) > 0 || p.unreadableSuccessor || p.Checkpoint.FeatureLevel < command.Level9 ||
+		p.salvaged != nil && p.salvaged.LostWatermarks
 	for topic := range p.allTopics() {
 		// The registry is the only writer of its topic, and compares leader epochs. A linked topic needs a ceiling too,
 		// because it may be promoted without its source.

@@ -52,7 +52,7 @@ func (p *Plan) CheckObjects(ctx context.Context, bucket objectstore.Bucket, prog
 			}
 		}
 	}
-	c, todo := &objectChecker{bucket: bucket, cluster: p.Cluster}, all
+	c, todo := &objectChecker{bucket: bucket, cluster: p.Cluster, salvaged: p.salvaged}, all
 	err := c.readNewest(ctx)
 	for pass := 0; err == nil && len(todo) > 0 && pass < maxChecks; pass++ {
 		todo, err = c.pass(ctx, todo, progress)
@@ -81,13 +81,16 @@ type objectChecker struct {
 	bucket    objectstore.Bucket
 	cluster   kafka.UUID
 	source    *checkpoint.Checkpoint
-	manifests *manifest.Manifests // of source
+	manifests *manifest.Manifests    // of source
+	salvaged  *checkpoint.Checkpoint // that of the plan, or nil
 }
 
-func (c *objectChecker) readNewest(ctx context.Context) error {
-	read, err := checkpoint.Read(ctx, c.bucket, c.cluster)
-	if err != nil {
-		return err
+func (c *objectChecker) readNewest(ctx context.Context) (err error) {
+	read := c.salvaged // rebuilding its manifests has taken a request for each segment
+	if read == nil || c.source != nil {
+		if read, err = readCheckpoint(ctx, c.bucket, c.cluster, read != nil); err != nil {
+			return err
+		}
 	}
 	c.source = read.WithDeleted()
 	c.manifests = manifest.New(manifest.Options{

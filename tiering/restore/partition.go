@@ -89,7 +89,9 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	if err != nil {
 		return err
 	}
-	to.Damaged = forward.Damaged
+	if to.Damaged = forward.Damaged; from.Rebuilt != "" {
+		to.Damaged, to.Incomplete = append(to.Damaged, from.Rebuilt), true
+	}
 	last := forward.Last
 	if last != nil {
 		to.take(forward, len(topic.Origins)-1)

@@ -24,6 +24,8 @@ type Options struct {
 	// CompleteUntil.
 	RewindGroups bool
 	RewindTo     time.Time
+	// Salvage takes the newest checkpoint even if it has lost shards, instead of an older one that is whole.
+	Salvage bool
 
 	successors []kafka.UUID // whose rewind needs this plan
 }
@@ -34,6 +36,7 @@ type Plan struct {
 	Checkpoint     checkpoint.Root
 	NewestKey      string         // of the newest checkpoint that there was, whether it can be read or not
 	Damaged        []string       // newer checkpoints that cannot be read
+	LostShards     []string       // as in checkpoint.Checkpoint
 	Topics         []Topic        // by name
 	Deleted        []DeletedTopic // none unless the whole cluster is restored
 	Erasures       []*image.Erasure
@@ -53,6 +56,7 @@ type Plan struct {
 	selected bool // only named topics are restored
 	// unreadableSuccessor says that a replaced successor may have given out offsets that no checkpoint shows.
 	unreadableSuccessor bool
+	salvaged            *checkpoint.Checkpoint // nil unless it has lost shards
 }
 
 // Topic is a topic as it would come back.
@@ -85,7 +89,7 @@ type Partition struct {
 	Producers     []byte         // Kafka's .snapshot file, as of End; nil if there are none
 	Damaged       []string       // objects that cannot be read
 	Lost          []segment.Lost // offsets that were corrupt before their upload
-	// Incomplete says that CheckObjects has found unreadable records between Start and End.
+	// Incomplete says that CheckObjects has found unreadable records between Start and End, or that the manifest is lost.
 	Incomplete bool
 	// SharedProducerIDs says that the newest segment has producers that WithoutSharedIDs removes.
 	SharedProducerIDs bool
@@ -143,7 +147,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	read, err := checkpoint.Read(ctx, options.Bucket, cluster)
+	read, err := readCheckpoint(ctx, options.Bucket, cluster, options.Salvage)
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +168,9 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 			NextProducerID: read.Root.NextProducerID, Access: read.Access, Erasures: erasuresOf(read, topics),
 			selected: len(options.Topics) > 0,
 		},
+	}
+	if len(read.LostShards) > 0 {
+		p.plan.LostShards, p.plan.salvaged = read.LostShards, read
 	}
 	if err := p.addTopics(ctx, topics); err != nil {
 		return nil, err
@@ -194,4 +201,13 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 	}
 	p.finish()
 	return p.plan, nil
+}
+
+func readCheckpoint(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, salvage bool) (
+	*checkpoint.Checkpoint, error,
+) {
+	if salvage {
+		return checkpoint.Salvage(ctx, bucket, cluster)
+	}
+	return checkpoint.Read(ctx, bucket, cluster)
 }

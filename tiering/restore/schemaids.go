@@ -20,7 +20,7 @@ func PastUnknownSchemaIDs(overrides map[string]string) string {
 // SkipSchemaIDs moves a restored topic past the schema ids that the lost cluster may have assigned.
 func (p *Plan) SkipSchemaIDs(topic *Topic) {
 	if topic.Name == settings.RegistryTopic && p.Checkpoint.FeatureLevel >= command.Level5 &&
-		(len(p.Damaged) > 0 || p.unreadableSuccessor) {
+		(len(p.Damaged)+len(p.LostShards) > 0 || p.unreadableSuccessor) {
 		topic.Configs = with(topic.Configs, settings.RegistryLastID, PastUnknownSchemaIDs(topic.Configs))
 	}
 	topic.Configs = settings.SkipRegistryIDs(topic.Configs)

@@ -54,7 +54,7 @@ func (v *Verifier) verify(ctx context.Context) error {
 			return err
 		}
 	}
-	return ctx.Err()
+	return v.verifyCheckpoint(ctx)
 }
 
 // weight estimates the work of the first window.

@@ -51,6 +51,8 @@ type Options struct {
 	// Compare compares the metadata of the nodes. It returns nil if there is nothing to compare, and may be nil.
 	Compare func(context.Context) (*command.Comparison, error)
 	Heavy   *heavy.Budget // paces decompression; it may be nil
+	// Checkpoint returns the errors of the newest checkpoint's unreadable objects by key. It may be nil.
+	Checkpoint func(context.Context) (map[string]error, error)
 	// ScrubInterval is the time from the end of one verification of everything to the begin of the next; 0: never.
 	ScrubInterval time.Duration
 	ScrubDepth    Depth

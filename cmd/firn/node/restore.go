@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -93,6 +94,9 @@ func RestoreCommand() *cobra.Command {
 
 // damage returns the error for exit status 3 if the report lists a missing or corrupt object.
 func (r *restoreResult) damage() error {
+	if len(r.LostShards) > 0 {
+		return cli.Partial(errors.New("the checkpoint is damaged, so a restore needs --allow-damaged: see the report"))
+	}
 	count := len(r.Damaged)
 	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
 		for _, p := range topic.Partitions {

@@ -21,6 +21,9 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	for _, damaged := range r.Damaged {
 		fmt.Fprintf(w, "Skipped a newer checkpoint: %s.\n", damaged)
 	}
+	for _, lost := range r.LostShards {
+		fmt.Fprintf(w, "Damaged checkpoint: %s.\n", lost)
+	}
 	fmt.Fprintln(w)
 	if err := r.writeTopics(w); err != nil {
 		return err
@@ -173,6 +176,8 @@ func (r *restoreResult) writeCompleteness(w io.Writer) {
 		return slices.ContainsFunc(topic.Partitions, func(p firn.RestoredPartition) bool { return len(p.Damaged) > 0 })
 	})
 	switch {
+	case len(r.LostShards) > 0:
+		fmt.Fprintln(w, "\nTopics or records may be missing, because the checkpoint is damaged.")
 	case damaged:
 		fmt.Fprintln(w, "\nSome partitions lack records, because objects are missing or corrupt.")
 	case r.CompleteUntil == "":

@@ -1,0 +1,188 @@
+package checkpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Salvage is Read for a restore that accepts damage: it takes the newest checkpoint whose root is intact. What its
+// unreadable shards had comes from older checkpoints and from the remote segments, and LostShards says what that costs.
+func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
+	whole, failure := Read(ctx, bucket, cluster)
+	if failure == nil && len(whole.Damaged) == 0 || failure != nil && !errors.Is(failure, ErrNone) {
+		return whole, failure
+	}
+	s := &salvage{bucket: bucket, cluster: cluster}
+	err := s.readRoots(ctx)
+	if err == nil && len(s.roots) > 0 {
+		err = s.readShards(ctx)
+	}
+	if errors.Is(err, ErrNewerFormat) || err == nil && len(s.lost) == 0 {
+		return whole, failure
+	}
+	if err == nil && s.hasLost(shardOfTopics) {
+		err = s.rebuildTopics(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the damaged checkpoint of cluster %s: %w", cluster.Hex(), err)
+	}
+	return s.join()
+}
+
+// salvage is a damaged checkpoint while it is read.
+type salvage struct {
+	bucket  objectstore.Bucket
+	cluster kafka.UUID
+	roots   []*Root  // the intact ones, newest first
+	skipped []string // as in Checkpoint.Damaged
+	shards  []*shard
+	lost    []shardID
+	notes   []string     // as in Checkpoint.LostShards
+	lineage []kafka.UUID // the clusters whose objects this one owns, oldest first and ending with itself
+}
+
+func (s *salvage) note(format string, args ...any) {
+	s.notes = append(s.notes, fmt.Sprintf(format, args...))
+}
+
+func (s *salvage) hasLost(kind shardKind) bool {
+	return slices.ContainsFunc(s.lost, func(id shardID) bool { return id.kind == kind })
+}
+
+// isLost is false for an intact object of a newer release, which that release must restore.
+func isLost(err error) bool { return isUnreadable(err) && !errors.Is(err, ErrNewerFormat) }
+
+func (s *salvage) readRoots(ctx context.Context) error {
+	objects, err := listRoots(ctx, s.bucket, s.cluster)
+	for _, object := range slices.Backward(objects) {
+		switch root, err := readRoot(ctx, s.bucket, s.cluster, object); {
+		case err == nil:
+			s.roots = append(s.roots, root)
+		case !isLost(err):
+			return err
+		case len(s.roots) == 0:
+			s.skipped = append(s.skipped, err.Error())
+		}
+	}
+	return err
+}
+
+// readEach returns either the shard or its damage for each reference.
+func (s *salvage) readEach(ctx context.Context, refs []shardRef) (shards []*shard, damage []error, err error) {
+	shards, damage = make([]*shard, len(refs)), make([]error, len(refs))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(objectstore.MaxRequests)
+	for i := range refs {
+		group.Go(func() error {
+			if shards[i], damage[i] = readShard(ctx, s.bucket, s.cluster, &refs[i]); isLost(damage[i]) {
+				return nil
+			}
+			return damage[i]
+		})
+	}
+	return shards, damage, group.Wait()
+}
+
+func (s *salvage) readShards(ctx context.Context) error {
+	shards, damage, err := s.readEach(ctx, s.roots[0].shards)
+	if err != nil {
+		return err
+	}
+	for i, ref := range s.roots[0].shards {
+		if damage[i] == nil {
+			s.shards = append(s.shards, shards[i])
+			continue
+		}
+		outcome, err := s.replace(ctx, ref.shardID)
+		if err != nil {
+			return err
+		}
+		s.lost = append(s.lost, ref.shardID)
+		s.note("%v; it had %s, %s", damage[i], ref.describe(), outcome)
+	}
+	return nil
+}
+
+func (id shardID) describe() string {
+	switch id.kind {
+	case shardOfOffsets:
+		return fmt.Sprintf("the committed offsets of the groups in %s-%d", kafka.GroupMetadataTopic, id.number)
+	case shardOfAccess:
+		return "ACLs (possibly some that deny access), credentials or quotas"
+	case shardOfTopics:
+		return "topics or partitions"
+	}
+	return id.kind.String()
+}
+
+// replace takes an older version of a lost shard where that is safe, and describes the outcome.
+func (s *salvage) replace(ctx context.Context, id shardID) (string, error) {
+	switch id.kind {
+	case shardOfTopics: // older manifests may name objects that have been replaced
+		return "which are rebuilt from their segments: create any topic again that this report lacks", nil
+	case shardOfDeleted: // a deletion may have been undone
+		return "which are restored as live topics: delete them again", nil
+	}
+	for _, root := range s.roots[1:] {
+		ref, found := root.refs()[id]
+		if !found {
+			break
+		}
+		switch older, err := readShard(ctx, s.bucket, s.cluster, &ref); {
+		case err == nil:
+			s.shards = append(s.shards, older)
+			return "which are restored as of " + time.UnixMilli(root.WrittenAt).UTC().Format(time.RFC3339), nil
+		case !isLost(err):
+			return "", err
+		}
+	}
+	return "which are not restored", nil
+}
+
+// keepRecords turns retention off for a topic whose settings may be wrong.
+func (s *salvage) keepRecords(topic *Topic, reason string) {
+	configs := map[string]string{}
+	maps.Copy(configs, topic.Configs)
+	configs["retention.ms"], configs["retention.bytes"] = "-1", "-1"
+	topic.Configs = configs
+	s.note("topic %s %s, so it gets retention.ms=-1 and retention.bytes=-1: check all its settings", topic.Name, reason)
+}
+
+func (s *salvage) join() (*Checkpoint, error) {
+	c := &Checkpoint{Root: *s.roots[0], Damaged: s.skipped}
+	if err := c.join(s.shards); err != nil {
+		return nil, &CorruptError{Key: c.Root.Key(), Err: err}
+	}
+	// Of several topics with one name, the live one has reported last.
+	reportedAt := func(t Topic) int64 { return t.Partitions[0].Watermark.ReportedAt }
+	slices.SortFunc(c.Topics, func(a, b Topic) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(reportedAt(b), reportedAt(a)), compareIDs(a.ID, b.ID))
+	})
+	for i := range slices.Backward(c.Topics) {
+		topic := &c.Topics[i]
+		if i > 0 && topic.Name == c.Topics[i-1].Name {
+			topic.Name = "restored-" + topic.ID.Hex()
+			s.note("a second topic named %s is restored as %s", c.Topics[i-1].Name, topic.Name)
+		}
+		if settings.IsTiered(topic.Configs) && slices.Contains(s.lost, shardOfDeletion(topic.ID)) {
+			s.keepRecords(topic, "may have been deleted with its objects kept")
+		}
+	}
+	slices.SortFunc(c.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
+	c.LostShards, c.LostWatermarks = s.notes, s.hasLost(shardOfWatermarks)
+	c.index()
+	return c, nil
+}
+
+func compareIDs(a, b kafka.TopicID) int { return slices.Compare(a[:], b[:]) }
