@@ -28,11 +28,10 @@ func (l *Log) abortedTransactions(start, end int64) (found []AbortedTransaction,
 	}
 	for i, settled := 0, false; i < len(views) && !settled; i++ {
 		before := found
-		found, settled, err = views[i].collectAborted(before, start, end)
-		if isBadIndex(err) && views[i].maps != nil {
-			views[i].distrustIndexes()
+		err = views[i].withIndexes(func() (err error) {
 			found, settled, err = views[i].collectAborted(before, start, end)
-		}
+			return err
+		})
 		if err == errSegmentRemoved {
 			return nil, err
 		}

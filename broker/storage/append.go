@@ -190,6 +190,7 @@ func (l *Log) write(batches []byte) error {
 	}
 	n, err := file.WriteAt(batches, active.state.Size)
 	if err == nil && n == len(batches) {
+		active.trust(active.state.Size, active.state.Size+int64(n))
 		return nil
 	}
 	if err == nil {

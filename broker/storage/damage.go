@@ -17,33 +17,6 @@ import (
 // A damaged log is replaced by an empty one, which copies another replica. That one may turn out to be damaged in
 // another place. So the folder stays, under another name, until the new log is in sync.
 
-// Damage returns why the log should be replaced: it is offline, or a segment is corrupt or missing. It returns nil for
-// a healthy log, and if the whole log directory has failed.
-func (l *Log) Damage() error {
-	if l.dir().err() != nil {
-		return nil
-	}
-	if err := l.Err(); err != nil || !l.suspect.Load() {
-		return err
-	}
-	l.mu.Lock()
-	segments := slices.Clone(l.segments)
-	l.mu.Unlock()
-	for _, s := range segments {
-		if damage := s.damage.Load(); damage != nil {
-			return damage
-		}
-		if !s.missing.Load() {
-			continue
-		}
-		if _, err := l.env.fs.Stat(s.path(logSuffix)); errors.Is(err, fs.ErrNotExist) {
-			return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
-		}
-		s.missing.Store(false)
-	}
-	return nil
-}
-
 // Offline reports whether a partition's log is offline although its log directory is online.
 func (m *Manager) Offline(tp kafka.TopicPartition) bool {
 	m.mu.Lock()
@@ -53,13 +26,6 @@ func (m *Manager) Offline(tp kafka.TopicPartition) bool {
 	}
 	offline, found := m.offline[tp]
 	return found && m.directoryAt(offline.Dir).err() == nil
-}
-
-func (l *Log) reportDamage() {
-	l.suspect.Store(true)
-	if l.env.events.LogDamaged != nil {
-		l.env.events.LogDamaged(l.topicPartition)
-	}
 }
 
 // judgeAppend takes the log offline if its folder or its active segment is gone, and else leaves the error to the
@@ -93,6 +59,7 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	}
 	m.env.logger.Warn("discarding corrupt log to re-replicate it from another replica", "partition", tp.String(),
 		"err", damage)
+	m.env.metrics.repairs.WithLabelValues("replaced").Inc()
 	committed := m.committedOf(l, offline) // the removal deletes the saved state
 	return m.remove(tp, func(dir string, from *folder, id kafka.TopicID, _ time.Duration) error {
 		switch {

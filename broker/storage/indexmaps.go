@@ -6,13 +6,19 @@ import (
 	"io"
 	"io/fs"
 	"runtime/debug"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 // indexMaps are the index files of a sealed segment as read-only memory. They are made at the first look-up and kept
 // in a bounded cache: a kernel allows 65 530 maps, and touching one page of a map makes 64 KiB resident.
-type indexMaps struct{ offsets, times, aborted *vfs.Mapping }
+type indexMaps struct {
+	offsets, times, aborted *vfs.Mapping
+	crc                     uint32
+	checkedAt               atomic.Int64 // the uptime at which they last had that checksum
+}
 
 // Close removes the maps.
 func (m *indexMaps) Close() error {
@@ -33,6 +39,9 @@ func (s *segmentMaps) open() (*indexMaps, error) {
 		}
 		if err == nil || vfs.Shortage(err) {
 			return maps, err
+		}
+		if damage := segment.damage.Load(); damage != nil && !errors.Is(damage, syscall.EIO) {
+			return nil, damage
 		}
 		reason = err
 	}
@@ -110,7 +119,12 @@ func (s *segment) checkMaps(maps *indexMaps) (err error) {
 	if err := checkTransactionIndex(maps.aborted.Bytes(), s.baseOffset, s.state.EndOffset); err != nil {
 		return fmt.Errorf("%s: %w", s.path(txnIndexSuffix), err)
 	}
-	return nil
+	maps.checkedAt.Store(int64(s.env.uptime()))
+	maps.crc, err = indexCRC(maps.offsets.Bytes(), times, maps.aborted.Bytes())
+	if saved := s.checked.Load(); err == nil && saved != nil && saved.IndexCRC != maps.crc {
+		return fmt.Errorf("the indexes have checksum %08x, expected %08x", maps.crc, saved.IndexCRC)
+	}
+	return err
 }
 
 // remakeIndexes reads the segment's batches and writes the index files anew.
@@ -142,6 +156,7 @@ func (s *segment) remakeIndexes(reason error) error {
 	s.offsetEntries.Store(rebuilt.offsetEntries.Load())
 	s.timeEntries.Store(rebuilt.timeEntries.Load())
 	s.abortedEntries.Store(rebuilt.abortedEntries.Load())
+	s.noteIndexes(rebuilt.indexes)
 	s.env.indexRebuilt(s, reason)
 	return nil
 }
@@ -152,7 +167,7 @@ func (s *segment) findAborted(rebuilt *segment) error {
 	if s.abortedEntries.Load() == 0 {
 		return nil
 	}
-	state, err := s.producersAt(s.baseOffset)
+	state, err := s.log.producersAt(s.baseOffset)
 	if err != nil {
 		return err
 	}
@@ -165,13 +180,17 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 	scan := s.env.bigScan()
 	defer s.env.put(scan)
 	scan.reset(file, 0, s.state.Size)
+	order := batchOrder{size: s.state.Size, endOffset: s.state.EndOffset, nextOffset: s.baseOffset}
 	for {
 		header, position, err := scan.next()
 		if err == io.EOF {
-			break
+			return rebuilt, nil
 		}
 		if err != nil {
 			return nil, err
+		}
+		if err := order.add(header, position); err != nil {
+			return nil, scan.corrupt(position, err)
 		}
 		note := newNote(header)
 		if err := scan.verify(header, position); err != nil {
@@ -179,11 +198,6 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 		}
 		rebuilt.note(note)
 	}
-	if rebuilt.state.EndOffset != s.state.EndOffset {
-		return nil, &CorruptError{File: s.path(logSuffix), Position: s.state.Size, Err: fmt.Errorf(
-			"its batches end at offset %d, expected %d", rebuilt.state.EndOffset, s.state.EndOffset)}
-	}
-	return rebuilt, nil
 }
 
 // faultError is a memory fault in a map: the disk failed, or somebody cut the file.

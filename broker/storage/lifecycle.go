@@ -64,7 +64,7 @@ func (l *Log) writeCheckpoint() error {
 	if saveState || saveCheckpoint {
 		l.env.unsynced.Store(true)
 	}
-	return nil
+	return l.saveCheckStates()
 }
 
 func (l *Log) expireProducers(now int64) {
@@ -91,6 +91,9 @@ func (l *Log) close() error {
 		// As in Kafka: the next start compares the index with the segment's largest timestamp. One without entries says
 		// nothing and need not be written.
 		active.noteTime()
+	}
+	if active := l.active(); len(active.indexes.times)+len(active.indexes.offsets)+len(active.indexes.aborted) > 0 {
+		active.noteIndexes(active.indexes)
 	}
 	l.mu.Unlock()
 	err := l.flush()

@@ -28,7 +28,9 @@ type Log struct {
 	offline        atomic.Pointer[offlineError]
 	unsaved        atomic.Bool // something may have changed since the last saveCheckpoint
 	retired        atomic.Bool // a copy of closed
-	suspect        atomic.Bool // a segment was found damaged or missing: see damage.go
+	suspect        atomic.Bool // a segment was found damaged or missing: see corrupt.go
+	failedReads    atomic.Int64
+	checksUnsaved  atomic.Bool // a segment has checkUnsaved set
 	forgetful      atomic.Bool // it does not know what came before it: see recall.go
 	lacksEpochs    atomic.Bool // its log start offset has moved back: see recallepochs.go
 	discarded      atomic.Pointer[discardedRange]

@@ -61,17 +61,16 @@ func (l *Log) viewForTimestamp(offset, timestamp int64) (segmentView, bool, erro
 	return segmentView{}, false, nil
 }
 
-func (v *segmentView) offsetForTimestamp(timestamp, startOffset int64) (TimestampOffset, bool, error) {
-	found, ok, err := v.tryOffsetForTimestamp(timestamp, startOffset)
-	if isBadIndex(err) && v.maps != nil {
-		v.distrustIndexes()
+func (v *segmentView) offsetForTimestamp(timestamp, startOffset int64) (found TimestampOffset, ok bool, err error) {
+	err = v.withIndexes(func() (err error) {
 		found, ok, err = v.tryOffsetForTimestamp(timestamp, startOffset)
-	}
+		return err
+	})
 	return found, ok, err
 }
 
 func (v *segmentView) tryOffsetForTimestamp(timestamp, startOffset int64) (TimestampOffset, bool, error) {
-	if err := v.acquire(); err != nil {
+	if err := v.open(); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	defer v.release()
@@ -90,6 +89,9 @@ func (v *segmentView) tryOffsetForTimestamp(timestamp, startOffset int64) (Times
 		if place.maxTimestamp < timestamp {
 			continue
 		}
+		if err := v.checkRested(scan.start, place.end(), checkMode{}); err != nil {
+			return TimestampOffset{}, false, err
+		}
 		batch, err := readBatch(v.file, place.position, int(place.size))
 		if err != nil {
 			return TimestampOffset{}, false, err
@@ -99,7 +101,7 @@ func (v *segmentView) tryOffsetForTimestamp(timestamp, startOffset int64) (Times
 		}
 	}
 	if err == io.EOF {
-		err = nil
+		err = v.checkRested(scan.start, v.size, checkMode{})
 	}
 	return TimestampOffset{}, false, err
 }
@@ -182,7 +184,7 @@ func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest Tim
 
 // maxTimestampBefore walks the batches of a segment that is only partly within the bounds.
 func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest TimestampOffset, ok bool, err error) {
-	if err := v.acquire(); err != nil {
+	if err := v.open(); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	defer v.release()
@@ -203,7 +205,11 @@ func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest Times
 			}
 		}
 	}
-	if err != nil && err != io.EOF {
+	end, err := v.endOfSearch(place, err)
+	if err == nil {
+		err = v.checkRested(0, end, checkMode{})
+	}
+	if err != nil {
 		return largest, false, err
 	}
 	if largest.Offset >= 0 || best.size == 0 {

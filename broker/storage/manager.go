@@ -57,6 +57,8 @@ type ManagerOptions struct {
 	// Recalls is set if RunRecalls will run. A log that restarts after remote segments then rejects appends until it has
 	// read their leader epochs and producer state. Otherwise it starts without them.
 	Recalls bool
+	// TrustWindow is how long written or checked bytes are served without a check; 0 is ten minutes.
+	TrustWindow time.Duration
 	// Heavy throttles reads and rewrites of whole segments, and the removal of their files. It may be nil.
 	Heavy      *heavy.Budget
 	Now        func() time.Time // the wall clock; nil: time.Now
@@ -209,8 +211,10 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 		assigned:  opts.Assigned,
 		expected:  opts.Expected,
 		recalls:   opts.Recalls,
+		damaged:   make(chan struct{}, 1),
 		recall:    make(chan struct{}, 1),
 	}
+	env.started, env.trustWindow = time.Now(), cmp.Or(opts.TrustWindow, defaultTrustWindow)
 	env.fs = vfs.NewPatient(opts.FS, env.relieve)
 	env.fewDescriptors = func() error { return vfs.LeaveDescriptors(vfs.ShareOfFlushes) }
 	env.expireMs.Store(cmp.Or(opts.ProducerExpiration, defaultProducerExpiration).Milliseconds())

@@ -26,6 +26,9 @@ type metrics struct {
 	offlineLogs        prometheus.Gauge
 	offlineDirectories prometheus.Gauge
 	reserveRefusals    prometheus.Counter
+	scrubbedBytes      prometheus.Counter
+	corruptSegments    prometheus.Counter
+	repairs            *prometheus.CounterVec
 }
 
 func newMetrics(registry prometheus.Registerer) (*metrics, error) {
@@ -47,13 +50,21 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		offlineLogs:        gauge("firn_storage_offline_logs", "Logs that are offline because they are corrupt."),
 		offlineDirectories: gauge("firn_storage_offline_directories", "Failed log directories."),
 		reserveRefusals:    counter("firn_storage_reserve_refusals_total", "Appends rejected because the disk is full."),
+		scrubbedBytes:      counter("firn_storage_scrubbed_bytes_total", "Bytes of sealed segments that the scrub checked."),
+		corruptSegments:    counter("firn_storage_corrupt_segments_total", "Segments that were found corrupt or missing."),
+		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "firn_storage_repairs_total",
+			Help: "Repairs of logs: corrupt segments were dropped because the bucket has them, or the log was replaced.",
+		}, []string{"kind"}),
 	}
+	m.repairs.WithLabelValues("dropped")
+	m.repairs.WithLabelValues("replaced")
 	if registry == nil {
 		return m, nil
 	}
 	for _, collector := range []prometheus.Collector{
 		m.flushSeconds, m.rolls, m.recoveryCutBytes, m.indexRebuilds, m.offlineLogs, m.offlineDirectories,
-		m.reserveRefusals,
+		m.reserveRefusals, m.scrubbedBytes, m.corruptSegments, m.repairs,
 	} {
 		if err := registry.Register(collector); err != nil {
 			return nil, err

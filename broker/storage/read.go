@@ -1,12 +1,13 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -22,6 +23,10 @@ type ReadRequest struct {
 	UpTo int64
 	// Tally, if set, makes the read only count the bytes: the result has a Size and nothing else.
 	Tally *Tally
+	// Recheck checks the batches of a sealed segment even if this process has written or checked them recently.
+	Recheck bool
+	// Background makes the check yield to live traffic. The caller must hold no lock.
+	Background bool
 }
 
 // ReadResult is a run of batches of one segment. An empty one means that nothing is there yet, or that the first
@@ -36,6 +41,7 @@ type ReadResult struct {
 
 // Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result
 // never spans segments, but the search continues in the next segment if one has no batch at or after the offset.
+// Batches that this process has not written or checked recently are checked first.
 func (l *Log) Read(req ReadRequest) (ReadResult, error) { return l.readFrom(req, false) }
 
 // ReadResident is like Read, but returns vfs.ErrNotResident instead of waiting for the disk. This is best effort: it
@@ -99,6 +105,7 @@ type segmentView struct {
 	nextBase  int64 // −1 for the active segment
 	logEnd    int64
 	newest    batchPlace // the last batch, if it is known; else it has no size
+	epochs    epochs.History
 
 	file    vfs.File // acquired
 	offsets []byte
@@ -166,6 +173,7 @@ func (l *Log) viewOf(at int) segmentView {
 		endOffset: found.state.EndOffset,
 		nextBase:  -1,
 		logEnd:    l.endOffset.Load(),
+		epochs:    l.epochs.entries,
 	}
 	if l.newest.in == found && l.newest.end() == view.size {
 		view.newest = l.newest.batchPlace
@@ -195,14 +203,17 @@ func (v *segmentView) open() error {
 	if v.file, err = v.segment.env.files.acquire(&v.segment.data, v.segment); err != nil || v.maps == nil {
 		return err
 	}
+	v.maps = v.segment.maps.Load() // another reader may have had the indexes rebuilt
 	maps, err := v.segment.env.maps.acquire(v.maps, (*segmentMaps)(v.segment))
 	if err != nil {
-		v.maps = nil
-		v.release()
+		v.segment.Release()
 		return err
 	}
 	v.offsets, v.times, v.aborted = maps.offsets.Bytes(), maps.times.Bytes(), maps.aborted.Bytes()
-	return nil
+	if err = v.checkIndexes(maps); err != nil {
+		v.release()
+	}
+	return err
 }
 
 // release gives back everything; releaseIndexes keeps the file.
@@ -219,28 +230,43 @@ func (v *segmentView) releaseIndexes() {
 }
 
 // read answers a request from this segment. io.EOF means that it has no batch at or after the offset.
-func (v *segmentView) read(req ReadRequest, offset int64, resident bool) (ReadResult, error) {
-	result, err := v.tryRead(req, offset, resident)
-	if isBadIndex(err) && v.maps != nil {
-		v.distrustIndexes()
+func (v *segmentView) read(req ReadRequest, offset int64, resident bool) (result ReadResult, err error) {
+	err = v.withIndexes(func() (err error) {
 		result, err = v.tryRead(req, offset, resident)
-	}
+		return err
+	})
 	return result, err
 }
 
+// withIndexes repeats a lookup with rebuilt indexes if it finds them wrong.
+func (v *segmentView) withIndexes(lookup func() error) error {
+	err := lookup()
+	if isBadIndex(err) && v.maps != nil {
+		v.distrustIndexes()
+		err = lookup()
+	}
+	return err
+}
+
 func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (ReadResult, error) {
-	if err := v.acquire(); err != nil {
+	if err := v.open(); err != nil {
 		return ReadResult{}, err
 	}
 	scan := v.segment.env.scan()
 	scan.resident = resident
 	first, err := v.seek(scan, offset)
+	from := scan.start
 	var result ReadResult
 	if err == nil {
 		result, err = v.extent(scan, first, req)
 	}
 	if err == nil && resident && result.Size > 0 && !result.Region.Resident() {
 		err = vfs.ErrNotResident
+	}
+	// An empty result is checked too, unless the response is full: a wrong header may have caused it.
+	if to, failure := v.endOfSearch(first, err); failure == nil && (first.size <= int64(req.MaxBytes) || req.AtLeastOne) {
+		mode := checkMode{always: req.Recheck && v.nextBase >= 0, resident: resident, background: req.Background}
+		err = cmp.Or(v.checkRested(from, max(to, first.position+int64(result.Size)), mode), err)
 	}
 	v.segment.env.put(scan)
 	v.releaseIndexes()
@@ -282,7 +308,8 @@ func placeOf(header record.Batch, position int64) batchPlace {
 // seek finds the first batch that ends at or after an offset, and leaves the walk behind it.
 func (v *segmentView) seek(scan *batchScan, offset int64) (batchPlace, error) {
 	if v.newest.holds(offset) {
-		scan.reset(v.file, v.size, v.size)
+		scan.reset(v.file, v.newest.position, v.size)
+		scan.position = v.size
 		return v.newest, nil
 	}
 	entry, found, err := v.lookupOffset(offset)
@@ -302,7 +329,7 @@ func (v *segmentView) enter(scan *batchScan, entry offsetEntry, indexed bool) (b
 	place, err := nextPlace(scan)
 	if indexed && (isCorrupt(err) ||
 		err == nil && place.nextOffset-1 != v.segment.baseOffset+int64(entry.relative)) {
-		return place, errIndexMismatch
+		return place, v.mismatch(int64(entry.position))
 	}
 	return place, err
 }
@@ -321,6 +348,10 @@ func nextPlace(scan *batchScan) (batchPlace, error) {
 	if err != nil {
 		return batchPlace{}, err
 	}
+	if header.BaseOffset() < scan.nextOffset {
+		return batchPlace{}, scan.corrupt(position, fmt.Errorf("offset %d after %d", header.BaseOffset(), scan.nextOffset))
+	}
+	scan.nextOffset = header.NextOffset()
 	return placeOf(header, position), nil
 }
 
@@ -395,26 +426,4 @@ func (s *segment) dropMaps(maps *resource[*indexMaps]) {
 		s.rebuildIndexes.Store(true)
 		s.env.maps.remove(maps)
 	}
-}
-
-// readError judges an error of a read. Damage is remembered: the segment answers with it from now on and is not
-// uploaded, while the rest of the log serves.
-func (l *Log) readError(segment *segment, err error) error {
-	var corrupt *CorruptError
-	var rebuild *rebuildError
-	switch {
-	case segment.folder != l.folder(): // the log has left that disk
-	case isBadIndex(err):
-		segment.dropMaps(segment.maps.Load()) // for the caller's retry
-	case errors.As(err, &corrupt) && segment.damage.CompareAndSwap(nil, corrupt):
-		l.env.logger.Error("found corrupt segment; its records are not served",
-			"partition", l.topicPartition.String(), "err", err)
-		l.reportDamage()
-	case errors.Is(err, fs.ErrNotExist) && segment.missing.CompareAndSwap(false, true):
-		l.env.logger.Error("segment file is missing", "partition", l.topicPartition.String(), "err", err)
-		l.reportDamage()
-	case errors.As(err, &rebuild):
-		err = l.dir().judge(err)
-	}
-	return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
 }

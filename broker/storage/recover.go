@@ -30,6 +30,7 @@ type recovery struct {
 	displaced displacement
 	saved     savedState
 	states    map[int64]segmentState
+	checks    map[int64]*checkState
 	producers []savedProducers
 	// savedEpochs were left by the last clean stop.
 	savedEpochs epochs.History
@@ -62,7 +63,7 @@ func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 	r := &recovery{
 		log: l, clean: clean && displaced == inPlace, saved: saved.state, states: saved.segments, producers: saved.producers,
 		savedEpochs: saved.epochs, lastEpoch: kafka.NoLeaderEpoch, now: l.NowMs(),
-		unindexedFrom: math.MaxInt64, displaced: displaced,
+		unindexedFrom: math.MaxInt64, displaced: displaced, checks: saved.checks,
 	}
 	l.epochsSaved = saved.epochs != nil
 	l.loadCleaned(saved)
@@ -170,7 +171,7 @@ func (r *recovery) openSegments(files []segmentFile) error {
 			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not start here")
 			break
 		}
-		bad, err := r.openSegment(file, i == len(files)-1)
+		bad, err := r.openSegment(file, files[i+1:])
 		if err != nil {
 			return err
 		}
@@ -247,82 +248,6 @@ func (r *recovery) checkEnd() error {
 		return nil
 	}
 	return &MissingError{Folder: r.log.folder().path(), Start: r.end, EndOffset: r.saved.FlushedOffset}
-}
-
-// openSegment opens one file. bad is where its first bad batch is, if it may be cut there.
-func (r *recovery) openSegment(file segmentFile, isLast bool) (bad *CorruptError, err error) {
-	l := r.log
-	s := l.newSegment(file.baseOffset)
-	state, trusted := r.trust(file, isLast)
-	if trusted && r.scanned == len(r.opened) {
-		s.state = state
-		s.offsetEntries.Store(state.OffsetEntries)
-		s.timeEntries.Store(state.TimeEntries)
-		s.abortedEntries.Store(state.AbortedEntries)
-		r.opened, r.scanned = append(r.opened, s), r.scanned+1
-		r.end = state.EndOffset
-		if isLast {
-			return nil, r.openActive(s)
-		}
-		return nil, nil
-	}
-	r.opened = append(r.opened, s)
-	return r.scanSegment(s, file.size, isLast)
-}
-
-// trust reports whether a file need not be read, and what it holds then.
-func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
-	if r.clean && isLast && file.size == 0 {
-		return emptyState(file.baseOffset), true
-	}
-	state, known := r.states[file.baseOffset]
-	flushed := state.Sealed && state.EndOffset <= r.saved.FlushedOffset && !isLast
-	return state, known && state.Size == file.size && (r.clean || flushed)
-}
-
-// openActive makes the last segment of a clean log writable. Its file is opened by the first append. Its indexes are
-// read, or made anew if they do not fit; without entries there is nothing to read.
-func (r *recovery) openActive(s *segment) error {
-	s.writable.Store(true)
-	s.state.Sealed = false
-	s.entrySum = int64(s.indexInterval) // unknown, so the next batch but one gets an entry
-	if s.offsetEntries.Load() == 0 && s.timeEntries.Load() == 0 && s.abortedEntries.Load() == 0 {
-		s.indexes = &memoryIndexes{}
-		return nil
-	}
-	indexes, reason := s.readIndexes()
-	if reason == nil {
-		s.indexes = indexes
-		return nil
-	}
-	file, err := r.log.openBegun(s)
-	if err != nil {
-		return err
-	}
-	rebuilt, err := s.scanAll(file)
-	if err != nil {
-		return err
-	}
-	s.indexes = rebuilt.indexes
-	r.unindexedFrom = min(r.unindexedFrom, s.baseOffset)
-	r.log.env.indexRebuilt(s, reason)
-	return nil
-}
-
-// readIndexes loads the index files of a segment that will be written to.
-func (s *segment) readIndexes() (*memoryIndexes, error) {
-	maps, err := s.mapIndexes()
-	if err != nil {
-		return nil, err
-	}
-	indexes := &memoryIndexes{
-		offsets: slices.Clone(maps.offsets.Bytes()),
-		times:   slices.Clone(maps.times.Bytes()),
-		aborted: slices.Clone(maps.aborted.Bytes()),
-	}
-	indexes.offsetsOnDisk, indexes.timesOnDisk = len(indexes.offsets), len(indexes.times)
-	indexes.abortedOnDisk = len(indexes.aborted)
-	return indexes, maps.Close()
 }
 
 // scanSegment reads a segment's batches with their checksums.

@@ -3,6 +3,8 @@ package storage
 import (
 	"cmp"
 	"errors"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/firnlog/firn/broker/record"
@@ -87,13 +89,17 @@ func (r *recovery) highWatermark(start int64) int64 {
 
 // forgetLost removes what the state database has of segments that are not there any more.
 func (r *recovery) forgetLost() error {
-	for baseOffset := range r.states {
+	return errors.Join(r.forgetLostOf(segmentKind, maps.Keys(r.states)), r.forgetLostOf(checkKind, maps.Keys(r.checks)))
+}
+
+func (r *recovery) forgetLostOf(kind byte, baseOffsets iter.Seq[int64]) error {
+	for baseOffset := range baseOffsets {
 		if _, there := slices.BinarySearchFunc(r.opened, baseOffset, func(s *segment, baseOffset int64) int {
 			return cmp.Compare(s.baseOffset, baseOffset)
 		}); there {
 			continue
 		}
-		if err := r.log.env.store.Delete(r.log.keys.at(segmentKind, baseOffset)); err != nil {
+		if err := r.log.env.store.Delete(r.log.keys.at(kind, baseOffset)); err != nil {
 			return err
 		}
 	}

@@ -265,6 +265,8 @@ func (w *Rewrite) swap() error {
 func (w *Rewrite) settle() {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
+	w.into.noteIndexes(w.into.indexes)
+	w.into.trust(0, w.into.state.Size)
 	w.into.indexes = nil
 	w.into.Release()
 }

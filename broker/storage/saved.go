@@ -13,6 +13,7 @@ import (
 type savedLog struct {
 	state      savedState
 	segments   map[int64]segmentState // by base offset
+	checks     map[int64]*checkState  // by base offset
 	producers  []savedProducers       // by offset
 	epochs     epochs.History         // nil if the last clean stop left none
 	cleaned    [copies]Cleaned
@@ -68,6 +69,11 @@ func (s *savedLog) add(key, value []byte) {
 		s.state, err = parseSavedState(value)
 	case segmentKind:
 		s.segments[offsetOfKey(key)], err = parseSegmentState(value)
+	case checkKind:
+		if s.checks == nil {
+			s.checks = map[int64]*checkState{}
+		}
+		s.checks[offsetOfKey(key)] = parseCheckState(value)
 	case epochsKind:
 		s.epochs, err = parseSavedEpochs(value)
 	case cleanedKind:

@@ -20,10 +20,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // batchScan walks the batches of a file by their headers. It is reused, with its buffer, through a pool.
 type batchScan struct {
-	file     vfs.File
-	position int64 // of the next header
-	end      int64 // where the walk ends; batches must end there, too
-	resident bool  // read only what is in memory
+	file       vfs.File
+	position   int64 // of the next header
+	end        int64 // where the walk ends; batches must end there, too
+	resident   bool  // read only what is in memory
+	start      int64 // where the walk began
+	wanted     int64 // reads that begin below this position do not read ahead beyond it
+	nextOffset int64 // after the last batch that nextPlace has returned
 
 	buffer      []byte
 	bufferStart int64
@@ -35,6 +38,7 @@ func newBatchScan(bufferSize int) *batchScan { return &batchScan{buffer: make([]
 // reset begins a walk over [position, end) of a file.
 func (s *batchScan) reset(file vfs.File, position, end int64) {
 	s.file, s.position, s.end = file, position, end
+	s.start, s.wanted, s.nextOffset = position, end, 0
 	s.bufferStart, s.bufferSize = 0, 0
 }
 
@@ -73,9 +77,12 @@ func (s *batchScan) next() (header record.Batch, position int64, err error) {
 func (s *batchScan) window(position int64, size int) ([]byte, error) {
 	if position < s.bufferStart || position+int64(size) > s.bufferStart+int64(s.bufferSize) {
 		want := int(min(int64(len(s.buffer)), s.end-position))
+		if position < s.wanted {
+			want = min(want, max(size, int(s.wanted-position)))
+		}
 		n, err := s.read(s.buffer[:want], position)
 		if n < want && err == nil || err == io.EOF {
-			err = io.ErrUnexpectedEOF
+			err = s.corrupt(position+int64(n), io.ErrUnexpectedEOF)
 		}
 		if err != nil && n < size {
 			return nil, fmt.Errorf("read %s at %d: %w", s.file.Name(), position, err)
@@ -113,7 +120,7 @@ func (s *batchScan) verify(header record.Batch, position int64) error {
 		if err != nil {
 			return err
 		}
-		sum = crc32.Update(sum, castagnoli, data)
+		sum = record.UpdateCRC(sum, data)
 		at += int64(n)
 	}
 	if sum != want {

@@ -12,6 +12,7 @@ import (
 // last batch may end earlier where compaction has removed the batches behind it.
 type segment struct {
 	baseOffset int64
+	log        *Log
 	folder     *folder
 	env        *environment
 	data       resource[vfs.File] // in env.files; the log holds a reference while something in it is unflushed
@@ -23,10 +24,11 @@ type segment struct {
 	abortedEntries atomic.Int32
 	rebuildIndexes atomic.Bool // the index files were found wrong
 	indexInterval  int32       // index.interval.bytes when the segment was made or opened
-	// producersAt is the log's: where a transaction that ends in the segment began, its own batches need not tell.
-	producersAt func(offset int64) (*producerState, error)
-	damage      atomic.Pointer[CorruptError]
-	missing     atomic.Bool // its file was not found; somebody may put it back
+	trusted        trustedSpans
+	checked        atomic.Pointer[checkState] // nil until its indexes are written, or scrubbed if an earlier release wrote them
+	checkUnsaved   atomic.Bool
+	damage         atomic.Pointer[CorruptError]
+	missing        atomic.Bool // its file was not found; somebody may put it back
 	// What lies between them was found at the start and may be in memory only: see writeAgain. Who flushes the log, or
 	// cuts it, may use them.
 	doubtfulFrom, doubtfulTo int64
@@ -77,7 +79,7 @@ type memoryIndexes struct {
 func (l *Log) newSegment(baseOffset int64) *segment {
 	s := &segment{
 		baseOffset: baseOffset, folder: l.folder(), env: l.env, indexInterval: l.config.IndexIntervalBytes,
-		producersAt: l.producersAt, state: emptyState(baseOffset),
+		log: l, state: emptyState(baseOffset),
 	}
 	s.maps.Store(&resource[*indexMaps]{})
 	return s
@@ -87,7 +89,7 @@ func (l *Log) newSegment(baseOffset int64) *segment {
 func (s *segment) afresh() *segment {
 	empty := &segment{
 		baseOffset: s.baseOffset, folder: s.folder, env: s.env, indexInterval: s.indexInterval,
-		producersAt: s.producersAt, state: emptyState(s.baseOffset), indexes: &memoryIndexes{},
+		log: s.log, state: emptyState(s.baseOffset), indexes: &memoryIndexes{},
 	}
 	empty.maps.Store(&resource[*indexMaps]{})
 	return empty

@@ -35,7 +35,7 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := view.acquire(); err != nil {
+	if err := view.acquireChecked(); err != nil {
 		if err == errSegmentRemoved {
 			return nil, fmt.Errorf("segment %d of %s no longer exists: %w", baseOffset, l.topicPartition, kafka.OffsetOutOfRange)
 		}
@@ -45,7 +45,7 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 }
 
 // Next returns the next batch, which is valid until the next call, or io.EOF at the end of the segment. A *CorruptError
-// marks the segment as corrupt, and later reads of it return that error.
+// marks the segment as corrupt.
 func (r *SegmentReader) Next() (record.Batch, error) {
 	if r.position == r.view.size {
 		return nil, io.EOF

@@ -22,7 +22,7 @@ type SegmentInfo struct {
 	LastAppendedAt     int64
 	Sealed             bool
 	Flushed            bool
-	Damaged            bool // its batches are not all readable; it is not served, and not uploaded as it is
+	Damaged            bool // its batches are not all readable; it is not uploaded as it is
 }
 
 // Segments lists the local segments, oldest first; the last is the active one.
@@ -69,7 +69,7 @@ func (l *Log) SegmentFiles(baseOffset int64) (SegmentFiles, error) {
 	if err != nil {
 		return SegmentFiles{}, err
 	}
-	if err := view.acquire(); err != nil {
+	if err := view.acquireChecked(); err != nil {
 		if err == errSegmentRemoved { // another one may have taken its place
 			return l.SegmentFiles(baseOffset)
 		}
@@ -91,7 +91,8 @@ func (l *Log) CorruptSegmentFiles(baseOffset int64) (SegmentFiles, error) {
 	if err != nil {
 		return SegmentFiles{}, err
 	}
-	if err = view.open(); err != nil && view.maps == nil { // the indexes could not be rebuilt
+	if err = view.open(); err != nil { // the indexes could not be rebuilt
+		view.maps = nil
 		err = view.open()
 	}
 	if err != nil {
@@ -124,8 +125,7 @@ func (v *segmentView) copyIndexes() (files SegmentFiles, err error) {
 	return SegmentFiles{OffsetIndex: slices.Clone(v.offsets), TimeIndex: slices.Clone(v.times)}, nil
 }
 
-// MarkDamaged marks a segment as corrupt. It is no longer served or uploaded as it is. The rest of the log stays
-// online.
+// MarkDamaged marks a segment as corrupt. It is no longer uploaded as it is, and each read of it is checked.
 func (l *Log) MarkDamaged(baseOffset int64, damage *CorruptError) {
 	l.mu.Lock()
 	var found *segment

@@ -13,6 +13,7 @@ import (
 //
 //	'c'          checkpoint: flushed offset, high watermark and where the log begins
 //	's' + base   a segment: its end, size, largest timestamp and append times
+//	'v' + base   the checksum of a segment's indexes, and when it was last scrubbed
 //	'p' + offset the producers as of that offset: at the base of each local segment, and the newest at a clean stop
 //	'e'          the leader epochs at a clean stop, if the epoch file lagged behind then; of no use after any other
 //	'k'          how far the log cleaner has come with each copy of the log
@@ -26,6 +27,7 @@ import (
 const (
 	checkpointKind = 'c'
 	segmentKind    = 's'
+	checkKind      = 'v'
 	producerKind   = 'p'
 	epochsKind     = 'e'
 	cleanedKind    = 'k'

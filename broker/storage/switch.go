@@ -119,6 +119,8 @@ func (l *Log) successor(s *segment, c *segmentCopy) *segment {
 	next.abortedEntries.Store(s.abortedEntries.Load())
 	next.rebuildIndexes.Store(s.rebuildIndexes.Load())
 	next.damage.Store(s.damage.Load())
+	next.checked.Store(s.checked.Load())
+	next.checkUnsaved.Store(s.checkUnsaved.Load() && next.checked.Load() != nil)
 	if s.indexes != nil {
 		next.indexes = &memoryIndexes{offsets: s.indexes.offsets, times: s.indexes.times, aborted: s.indexes.aborted}
 	}

@@ -68,11 +68,11 @@ func (l *Log) locate(v *segmentView, offset int64, resident bool) (batchPlace, e
 	if place, found := l.recentPlace(v.segment, offset); found {
 		return place, nil
 	}
-	place, err := v.search(offset, resident)
-	if isBadIndex(err) && v.maps != nil {
-		v.distrustIndexes()
+	var place batchPlace
+	err := v.withIndexes(func() (err error) {
 		place, err = v.search(offset, resident)
-	}
+		return err
+	})
 	if err == nil {
 		l.rememberPlace(v.segment, place)
 	}
@@ -81,7 +81,7 @@ func (l *Log) locate(v *segmentView, offset int64, resident bool) (batchPlace, e
 
 // search is seek for a view that has not been acquired.
 func (v *segmentView) search(offset int64, resident bool) (batchPlace, error) {
-	if err := v.acquire(); err != nil {
+	if err := v.open(); err != nil {
 		return batchPlace{}, err
 	}
 	defer v.release()

@@ -16,6 +16,12 @@ import (
 // offset is removed entirely. It fails if the leader epoch has changed.
 func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 	allowed := func() error { return l.checkFollowing(epoch) }
+	var unreadable error
+	defer func() { // once no lock is held
+		if view, err := l.viewAt(offset); err == nil && isCorrupt(unreadable) {
+			_ = l.readError(view.segment, unreadable) // only a replacement gets this follower any further
+		}
+	}()
 	defer l.holdSegments()()
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
@@ -29,7 +35,7 @@ func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 		return l.startAt(offset, allowed)
 	}
 	t, err := l.planTruncate(offset)
-	if err != nil {
+	if unreadable = err; err != nil {
 		return storageError(fmt.Sprintf("truncate %s to %d", l.topicPartition, offset), err)
 	}
 	if t.endOffset < l.logStart.Load() { // the batch around the log start goes, and nothing is left
@@ -77,23 +83,28 @@ func (l *Log) planTruncate(offset int64) (_ *truncation, err error) {
 	view := l.viewOf(at)
 	l.mu.Unlock()
 
-	if err := view.acquire(); err != nil {
-		return nil, err
-	}
 	defer func() {
-		view.release()
 		if isBadIndex(err) {
 			view.segment.dropMaps(view.maps) // for the follower's retry
 		}
 	}()
+	if err := view.withIndexes(view.acquire); err != nil {
+		return nil, err
+	}
+	defer view.release()
 	scan := l.env.scan()
 	place, err := view.seek(scan, offset)
+	searched := scan.start
 	l.env.put(scan)
 	size := view.size
 	switch {
 	case err == nil:
 		size = place.position
 	case err != io.EOF:
+		return nil, err
+	}
+	// The new indexes and log end offset come from the headers. The last batch is compared with its successor here.
+	if err := view.checkRested(min(searched, size), size, checkMode{}); err != nil {
 		return nil, err
 	}
 	t := &truncation{kept: at}
@@ -287,7 +298,7 @@ func (l *Log) swapTail(t *truncation) (dropped []*segment, err error) {
 // forget removes a dropped segment's files and what the state database has of it.
 func (l *Log) forget(baseOffset int64) error {
 	l.removeFiles(baseOffset)
-	for _, kind := range []byte{segmentKind, producerKind} {
+	for _, kind := range []byte{segmentKind, producerKind, checkKind} {
 		if err := l.env.store.Delete(l.keys.at(kind, baseOffset)); err != nil {
 			return fmt.Errorf("delete the saved state of a segment of %s: %w", l.topicPartition, err)
 		}

@@ -1,0 +1,118 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/firnlog/firn/broker/record"
+)
+
+// checkState is what the state database keeps for the checks of a segment. Kafka's index files have no checksum, and a
+// wrong entry would skip records in a search by time, or serve aborted records as committed ones.
+//
+// Earlier releases ignore it, and leave it outdated. That costs at most a rebuild of the indexes.
+type checkState struct {
+	Size, EndOffset int64 // of the segment that it describes
+	CheckedAt       int64 // when the segment was sealed or last scrubbed, in ms; foundCorrupt if that has failed
+	IndexCRC        uint32
+}
+
+const (
+	checkStateSize = 1 + 3*8 + 4
+	foundCorrupt   = -1
+)
+
+func (c *checkState) append(dst []byte) []byte {
+	dst = append(dst, storeVersion)
+	for _, field := range []int64{c.Size, c.EndOffset, c.CheckedAt} {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(field))
+	}
+	return binary.BigEndian.AppendUint32(dst, c.IndexCRC)
+}
+
+// parseCheckState returns nil for another version. The scrub then replaces it.
+func parseCheckState(data []byte) *checkState {
+	if len(data) != checkStateSize || data[0] != storeVersion {
+		return nil
+	}
+	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[1+8*i:])) }
+	return &checkState{
+		Size: field(0), EndOffset: field(1), CheckedAt: field(2), IndexCRC: binary.BigEndian.Uint32(data[25:]),
+	}
+}
+
+// indexCRC returns the checksum of a segment's indexes, which may be mapped.
+func indexCRC(offsets, times, aborted []byte) (crc uint32, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer recoverFault(&err)
+	return record.UpdateCRC(record.UpdateCRC(record.UpdateCRC(0, offsets), times), aborted), nil
+}
+
+// noteIndexes records the indexes that have been written to the segment's files.
+func (s *segment) noteIndexes(indexes *memoryIndexes) {
+	crc, _ := indexCRC(indexes.offsets, indexes.times, indexes.aborted) // they are not mapped
+	s.noteChecked(crc)
+}
+
+// noteChecked needs Log.mu unless the segment is sealed.
+func (s *segment) noteChecked(indexCRC uint32) {
+	s.setCheckState(checkState{
+		Size: s.state.Size, EndOffset: s.state.EndOffset, CheckedAt: s.log.NowMs(), IndexCRC: indexCRC,
+	})
+}
+
+// setCheckState has the log's next checkpoint save the state.
+func (s *segment) setCheckState(state checkState) {
+	if s.damage.Load() != nil {
+		state.CheckedAt = foundCorrupt
+	}
+	s.checked.Store(&state)
+	s.checkUnsaved.Store(true)
+	s.log.checksUnsaved.Store(true)
+	s.log.unsaved.Store(true)
+}
+
+// saveCheckStates needs the saving token.
+func (l *Log) saveCheckStates() error {
+	if !l.checksUnsaved.Swap(false) {
+		return nil
+	}
+	for _, s := range l.currentSegments() {
+		if !s.checkUnsaved.Swap(false) {
+			continue
+		}
+		if err := l.env.store.Set(l.keys.at(checkKind, s.baseOffset), s.checked.Load().append(nil)); err != nil {
+			return fmt.Errorf("save a segment of %s: %w", l.topicPartition, err)
+		}
+		l.env.unsynced.Store(true)
+	}
+	return nil
+}
+
+// checkIndexes compares mapped indexes with their checksum, once in each trust window.
+func (v *segmentView) checkIndexes(maps *indexMaps) error {
+	env := v.segment.env
+	now := int64(env.uptime())
+	if now-maps.checkedAt.Load() < int64(env.trustWindow) {
+		return nil
+	}
+	if crc, err := indexCRC(v.offsets, v.times, v.aborted); err != nil || crc != maps.crc {
+		return errIndexMismatch
+	}
+	maps.checkedAt.Store(now)
+	return nil
+}
+
+// mismatch returns the error for a batch that contradicts the index. The batch is wrong if the index is known to be
+// intact.
+func (v *segmentView) mismatch(position int64) error {
+	if v.maps != nil {
+		crc, err := indexCRC(v.offsets, v.times, v.aborted)
+		if saved := v.segment.checked.Load(); err != nil || saved == nil || saved.IndexCRC != crc {
+			return errIndexMismatch
+		}
+	}
+	return &CorruptError{File: v.file.Name(), Position: position, Err: errors.New("the batch does not match the index")}
+}

@@ -1,0 +1,160 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+)
+
+// Damaged is a segment that is corrupt or missing.
+type Damaged struct {
+	Partition             kafka.TopicPartition
+	BaseOffset, EndOffset int64
+	Active                bool
+	Err                   error
+}
+
+// Damage returns why the log needs a repair: it is offline, or a segment is corrupt or missing. It returns nil for a
+// healthy log, and if the whole log directory has failed.
+func (l *Log) Damage() error { return l.DamageAbove(math.MinInt64) }
+
+// DamageAbove is Damage without the sealed segments that end at or below an offset.
+func (l *Log) DamageAbove(offset int64) error {
+	if l.dir().err() != nil {
+		return nil
+	}
+	if err := l.Err(); err != nil {
+		return err
+	}
+	for _, s := range l.DamagedSegments() {
+		if s.Active || s.EndOffset > offset {
+			return s.Err
+		}
+	}
+	return nil
+}
+
+// DamagedSegments returns the segments that are known to be corrupt or missing, oldest first.
+func (l *Log) DamagedSegments() (damaged []Damaged) {
+	if !l.suspect.Load() {
+		return nil
+	}
+	failedReads, segments := l.failedReads.Load(), l.currentSegments()
+	for i, s := range segments {
+		one := Damaged{Partition: l.topicPartition, BaseOffset: s.baseOffset, EndOffset: l.EndOffset(), Active: true}
+		if i+1 < len(segments) {
+			one.EndOffset, one.Active = segments[i+1].baseOffset, false
+		}
+		if one.Err = s.fault(); one.Err != nil {
+			damaged = append(damaged, one)
+		}
+	}
+	if damaged == nil {
+		l.failedReads.CompareAndSwap(failedReads, 0)
+	}
+	return damaged
+}
+
+func (s *segment) fault() error {
+	if damage := s.damage.Load(); damage != nil {
+		return damage
+	}
+	if !s.missing.Load() {
+		return nil
+	}
+	if _, err := s.env.fs.Stat(s.path(logSuffix)); errors.Is(err, fs.ErrNotExist) {
+		return storageError(fmt.Sprintf("read %s", s.log.topicPartition), err)
+	}
+	s.missing.Store(false)
+	return nil
+}
+
+// FailedReads counts the reads that have failed at the damaged segments. It is 0 while only the scrub has met them.
+func (l *Log) FailedReads() int64 { return l.failedReads.Load() }
+
+// HasRoomForCopy reports whether the log's files can stay while it is replicated again.
+func (l *Log) HasRoomForCopy() bool { return l.dir().room(l.Size()) == nil }
+
+// DamagedLogs returns the online logs that have damaged segments, and a channel that gets a token when there may be
+// another one. It is for a single caller.
+func (m *Manager) DamagedLogs() (logs []*Log, more <-chan struct{}) {
+	return slices.DeleteFunc(m.Logs(), func(l *Log) bool {
+		return l.Err() != nil || l.DamagedSegments() == nil
+	}), m.env.damaged
+}
+
+// DropCorrupt deletes the local segments below an offset. The caller has verified their objects.
+func (l *Log) DropCorrupt(end int64) error {
+	removed, err := l.MoveLocalStart(end, "corrupt segment")
+	if removed > 0 {
+		l.env.metrics.repairs.WithLabelValues("dropped").Inc()
+	}
+	return err
+}
+
+func (l *Log) currentSegments() []*segment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.segments)
+}
+
+// has reports whether a segment is still part of the log. The file of one that is not may have been truncated.
+func (l *Log) has(s *segment) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at := l.segmentIndex(s.baseOffset)
+	return !l.closed && at >= 0 && l.segments[at] == s
+}
+
+// readError handles an error of a read, and returns the one for the reader.
+func (l *Log) readError(s *segment, err error) error {
+	var rebuild *rebuildError
+	switch {
+	case !l.has(s):
+	case isBadIndex(err):
+		s.dropMaps(s.maps.Load()) // for the caller's retry
+	case l.noteDamage(s, err):
+		if l.failedReads.Add(1) == 1 {
+			l.reportDamage()
+		}
+	case errors.As(err, &rebuild):
+		err = l.dir().judge(err)
+	}
+	return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
+}
+
+// noteDamage reports whether an error means that a segment is corrupt or missing, and remembers that. Such a segment is
+// neither uploaded nor compacted as it is, and each read of it is checked.
+func (l *Log) noteDamage(s *segment, err error) bool {
+	corrupt, isCorrupt := errors.AsType[*CorruptError](err)
+	switch {
+	case !isCorrupt && !errors.Is(err, fs.ErrNotExist):
+		return false
+	case isCorrupt && s.damage.CompareAndSwap(nil, corrupt):
+		l.env.logger.Error("found corrupt segment; its corrupt batches are not served",
+			"partition", l.topicPartition.String(), "err", err)
+		if saved := s.checked.Load(); saved != nil {
+			s.setCheckState(*saved)
+		}
+	case !isCorrupt && s.missing.CompareAndSwap(false, true):
+		l.env.logger.Error("segment file is missing", "partition", l.topicPartition.String(), "err", err)
+	default:
+		return true
+	}
+	l.env.metrics.corruptSegments.Inc()
+	l.reportDamage()
+	return true
+}
+
+func (l *Log) reportDamage() {
+	l.suspect.Store(true)
+	retry.Wake(l.env.damaged)
+	if l.env.events.LogDamaged != nil {
+		l.env.events.LogDamaged(l.topicPartition)
+	}
+}

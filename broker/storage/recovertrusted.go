@@ -1,0 +1,93 @@
+package storage
+
+import (
+	"slices"
+)
+
+// openSegment opens one file. bad is where its first bad batch is, if it may be cut there.
+func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *CorruptError, err error) {
+	l, isLast := r.log, len(following) == 0
+	s := l.newSegment(file.baseOffset)
+	state, trusted := r.trust(file, isLast)
+	resized := !trusted && !isLast && r.isUploaded(state, following[0].baseOffset)
+	if (trusted || resized) && r.scanned == len(r.opened) {
+		s.state = state
+		if saved := r.checks[s.baseOffset]; saved != nil && saved.Size == state.Size && saved.EndOffset == state.EndOffset {
+			s.checked.Store(saved)
+		}
+		if resized {
+			l.noteDamage(s, s.checkSize(file.size))
+		}
+		s.offsetEntries.Store(state.OffsetEntries)
+		s.timeEntries.Store(state.TimeEntries)
+		s.abortedEntries.Store(state.AbortedEntries)
+		r.opened, r.scanned = append(r.opened, s), r.scanned+1
+		r.end = state.EndOffset
+		if isLast {
+			return nil, r.openActive(s)
+		}
+		return nil, nil
+	}
+	r.opened = append(r.opened, s)
+	return r.scanSegment(s, file.size, isLast)
+}
+
+// trust reports whether a file need not be read, and what it holds then.
+func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
+	if r.clean && isLast && file.size == 0 {
+		return emptyState(file.baseOffset), true
+	}
+	state, known := r.states[file.baseOffset]
+	flushed := state.Sealed && state.EndOffset <= r.saved.FlushedOffset && !isLast
+	return state, known && state.Size == file.size && (r.clean || flushed)
+}
+
+// isUploaded reports whether the bucket has the records of a sealed segment, so that the log can serve without it.
+func (r *recovery) isUploaded(state segmentState, nextBase int64) bool {
+	return state.Sealed && state.NextBaseOffset == nextBase && nextBase <= min(r.saved.FlushedOffset, r.log.remoteEnd())
+}
+
+// openActive makes the last segment of a clean log writable. Its file is opened by the first append. Its indexes are
+// read, or made anew if they do not fit; without entries there is nothing to read.
+func (r *recovery) openActive(s *segment) error {
+	s.writable.Store(true)
+	s.state.Sealed = false
+	s.entrySum = int64(s.indexInterval) // unknown, so the next batch but one gets an entry
+	if s.offsetEntries.Load() == 0 && s.timeEntries.Load() == 0 && s.abortedEntries.Load() == 0 {
+		s.indexes = &memoryIndexes{}
+		return nil
+	}
+	indexes, reason := s.readIndexes()
+	if reason == nil {
+		s.indexes = indexes
+		return nil
+	}
+	file, err := r.log.openBegun(s)
+	if err != nil {
+		return err
+	}
+	rebuilt, err := s.scanAll(file)
+	if err != nil {
+		return err
+	}
+	s.indexes = rebuilt.indexes
+	r.unindexedFrom = min(r.unindexedFrom, s.baseOffset)
+	r.log.env.indexRebuilt(s, reason)
+	return nil
+}
+
+// readIndexes loads the index files of a segment that will be written to.
+func (s *segment) readIndexes() (*memoryIndexes, error) {
+	maps, err := s.mapIndexes()
+	if err != nil {
+		return nil, err
+	}
+	indexes := &memoryIndexes{
+		offsets: slices.Clone(maps.offsets.Bytes()),
+		times:   slices.Clone(maps.times.Bytes()),
+		aborted: slices.Clone(maps.aborted.Bytes()),
+	}
+	indexes.offsetsOnDisk, indexes.timesOnDisk = len(indexes.offsets), len(indexes.times)
+	indexes.abortedOnDisk = len(indexes.aborted)
+	return indexes, maps.Close()
+}

@@ -1,0 +1,271 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+const (
+	// scrubStep is how much is checked at a time. No file stays open between steps, so that deletions free their space.
+	scrubStep = 4 << 20
+	// minScrubRate, in bytes a second, lets a small broker finish early.
+	minScrubRate = 1 << 20
+	// scrubRetryDelay separates the two I/O errors after which a segment counts as corrupt.
+	scrubRetryDelay = 10 * time.Second
+	// maxScrubFindings bounds the list in a ScrubStatus.
+	maxScrubFindings = 100
+)
+
+// Scrubber reads the sealed segments of a broker in the background, to find corruption while another copy is intact.
+//
+// A segment is due two thirds of the interval after its last check, which the state database remembers. Passes start
+// at least 24 times in an interval, and their pace would read all segments in a quarter of it.
+type Scrubber struct {
+	logs     *Manager
+	interval time.Duration
+	wake     chan struct{}
+
+	mu        sync.Mutex // guards the fields below; a leaf
+	status    ScrubStatus
+	interrupt context.CancelFunc // ends the periodic pass
+}
+
+// ScrubStatus describes the last requested scrub.
+type ScrubStatus struct {
+	RequestedAt         int64 // in ms; 0 if there was no request since the start
+	Running             bool
+	Bytes, CheckedBytes int64
+	Failed              int       // the number of segments and offline logs that have not passed
+	Findings            []Damaged // the first of them
+}
+
+// NewScrubber returns a scrubber that covers each segment within an interval. With 0, it only runs on request.
+func NewScrubber(logs *Manager, interval time.Duration) *Scrubber {
+	return &Scrubber{logs: logs, interval: interval, wake: make(chan struct{}, 1), interrupt: func() {}}
+}
+
+// Request starts a scrub of all sealed segments, as fast as live traffic allows, unless one is running.
+func (c *Scrubber) Request() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.status.Running {
+		c.status = ScrubStatus{RequestedAt: c.logs.env.now().UnixMilli(), Running: true}
+		c.interrupt()
+		retry.Wake(c.wake)
+	}
+}
+
+// Status returns the progress of the last request.
+func (c *Scrubber) Status() ScrubStatus {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.status
+}
+
+// Run scrubs until ctx ends.
+func (c *Scrubber) Run(ctx context.Context) error {
+	pause := time.Hour
+	if c.interval > 0 {
+		pause = max(time.Second, min(pause, c.interval/24))
+	}
+	for {
+		periodic, cancel := context.WithCancel(ctx)
+		c.mu.Lock()
+		c.interrupt = cancel
+		c.mu.Unlock()
+		if c.Status().Running {
+			c.scrubAll(ctx)
+		} else {
+			c.scrubDue(periodic)
+		}
+		cancel()
+		if retry.SleepUntil(ctx, pause, c.wake) != nil {
+			return nil
+		}
+	}
+}
+
+// scrubJob names a segment by its offsets, because it may be rewritten or moved before its turn.
+type scrubJob struct {
+	log                   *Log
+	baseOffset, endOffset int64
+	size, checkedAt       int64
+}
+
+// sealed lists the sealed segments that are due, those with the oldest check first, and returns the size of all.
+func (c *Scrubber) sealed(due func(checkedAt int64) bool) (jobs []scrubJob, total int64) {
+	for _, l := range c.logs.Logs() {
+		segments := l.currentSegments()
+		for i := 0; i < len(segments)-1 && l.Err() == nil; i++ {
+			s := segments[i]
+			job := scrubJob{log: l, baseOffset: s.baseOffset, endOffset: segments[i+1].baseOffset, size: s.state.Size}
+			if saved := s.checked.Load(); saved != nil {
+				job.checkedAt = saved.CheckedAt
+			}
+			if total += job.size; due(job.checkedAt) {
+				jobs = append(jobs, job)
+			}
+		}
+	}
+	slices.SortStableFunc(jobs, func(a, b scrubJob) int { return cmp.Compare(a.checkedAt, b.checkedAt) })
+	return jobs, total
+}
+
+func (c *Scrubber) scrubDue(ctx context.Context) {
+	now, after := c.logs.env.now().UnixMilli(), c.interval.Milliseconds()*2/3
+	jobs, total := c.sealed(func(checkedAt int64) bool {
+		return checkedAt == foundCorrupt || c.interval > 0 && (now-checkedAt >= after || checkedAt > now+after)
+	})
+	pace := limit.NewBytes(max(minScrubRate, 4*float64(total)/max(1, c.interval.Seconds())))
+	for i := 0; i < len(jobs) && ctx.Err() == nil; i++ {
+		_ = jobs[i].run(ctx, func(bytes int64) { // the log remembers what is corrupt
+			if jobs[i].checkedAt != foundCorrupt { // health must know of it again soon after a restart
+				_, _ = pace.Spend(ctx, bytes)
+			}
+		})
+	}
+}
+
+func (c *Scrubber) scrubAll(ctx context.Context) {
+	update := func(change func(*ScrubStatus)) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		change(&c.status)
+	}
+	jobs, total := c.sealed(func(int64) bool { return true })
+	update(func(s *ScrubStatus) { s.Bytes = total })
+	for _, job := range jobs {
+		err := job.run(ctx, func(int64) {})
+		if ctx.Err() != nil {
+			return
+		}
+		update(func(s *ScrubStatus) {
+			s.CheckedBytes += job.size
+			s.add(Damaged{Partition: job.log.topicPartition, BaseOffset: job.baseOffset, EndOffset: job.endOffset, Err: err})
+		})
+	}
+	logs, offline, dirs := c.logs.Logs(), c.logs.OfflineLogs(), c.logs.Directories()
+	update(func(s *ScrubStatus) {
+		for _, dir := range dirs {
+			s.add(Damaged{Err: dir.Err})
+		}
+		for _, l := range logs {
+			s.add(Damaged{Partition: l.topicPartition, Err: l.Err()})
+		}
+		for _, l := range offline {
+			s.add(Damaged{Partition: l.TopicPartition, Err: l.Err})
+		}
+		s.Running = false
+	})
+}
+
+func (s *ScrubStatus) add(found Damaged) {
+	if found.Err == nil {
+		return
+	}
+	if s.Failed++; len(s.Findings) < maxScrubFindings {
+		s.Findings = append(s.Findings, found)
+	}
+}
+
+// run returns nil if the segment is intact or no longer exists. It calls pause before each step.
+func (j *scrubJob) run(ctx context.Context, pause func(bytes int64)) error {
+	l := j.log
+	for {
+		view, err := l.sealedView(j.baseOffset)
+		if err != nil {
+			return nil
+		}
+		if err = view.scrub(ctx, pause); err == nil || ctx.Err() != nil {
+			return err
+		}
+		if !l.has(view.segment) || errors.Is(err, errSegmentRemoved) {
+			continue
+		}
+		if !l.noteDamage(view.segment, err) {
+			l.env.logger.Warn("failed to scrub a segment", "segment", view.segment.path(logSuffix), "err", err)
+		}
+		return err
+	}
+}
+
+// scrub checks a sealed segment, and rebuilds its indexes if they are wrong.
+func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error {
+	s := v.segment
+	known := s.damage.Load()
+	if err := v.checkFiles(); err != nil {
+		return err
+	}
+	var position int64
+	var crc uint32
+	step := func() (err error) {
+		if err := v.open(); err != nil {
+			return err
+		}
+		defer v.release()
+		if position, err = v.checkOnDisk(position, min(position+scrubStep, v.size)); err == nil && position == v.size {
+			crc, err = indexCRC(v.offsets, v.times, v.aborted)
+		}
+		return err
+	}
+	for done := false; !done; done = position == v.size {
+		if pause(min(scrubStep, v.size-position)); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err := v.withIndexes(step)
+		if errors.Is(err, syscall.EIO) && retry.Sleep(ctx, scrubRetryDelay) == nil {
+			if err = v.withIndexes(step); errors.Is(err, syscall.EIO) {
+				err = &CorruptError{File: s.path(logSuffix), Position: position, Err: err}
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if known != nil && s.damage.CompareAndSwap(known, nil) {
+		s.env.logger.Info("a corrupt segment is intact again", "segment", s.path(logSuffix))
+	}
+	if saved := s.checked.Load(); saved != nil && v.maps != nil {
+		crc = saved.IndexCRC // the files may have changed since they were compared with it
+	}
+	s.noteChecked(crc)
+	return nil
+}
+
+// checkFiles looks at the segment's files by name, because an open file or a map outlives their removal.
+func (v *segmentView) checkFiles() error {
+	s := v.segment
+	info, err := s.env.fs.Stat(s.path(logSuffix))
+	if err != nil {
+		return err
+	}
+	if v.maps != nil {
+		if maps, err := s.mapIndexes(); err == nil {
+			_ = maps.Close() // it was only read
+		} else if !vfs.Shortage(err) && s.log.has(s) {
+			v.distrustIndexes()
+		}
+	}
+	return s.checkSize(info.Size())
+}
+
+// checkOnDisk is check for the bytes on the disk, and leaves them out of the page cache. It makes an exception of bytes
+// that were written or read recently, because consumers need those in memory.
+func (v *segmentView) checkOnDisk(from, to int64) (end int64, err error) {
+	if first, last := v.segment.untrusted(from, to); first < last {
+		vfs.Evict(v.file, first, last-first)
+		defer vfs.Evict(v.file, first, last-first)
+	}
+	end, err = v.check(from, to, checkMode{background: true})
+	v.segment.env.metrics.scrubbedBytes.Add(float64(max(0, end-from)))
+	return max(from, end), err
+}
