@@ -203,6 +203,7 @@ func TestAWideConsumerDelaysNeitherANarrowOneNorALookUp(t *testing.T) {
 		defer wide.Wait()
 		for i := range int64(100) {
 			wide.Go(func() { consume(t, reader, "wide", 30*i, 30*i+30, func() { time.Sleep(20 * time.Millisecond) }) })
+			synctest.Wait() // the segment of the look-up must be the last in this consumer's queue
 		}
 		time.Sleep(time.Millisecond)
 		began := time.Now()
