@@ -320,7 +320,7 @@ var imports = []importRow{
 		testsMay: ". firntest cmd/firn/consume cmd/firn/group",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},
-	{packages: "cmd/firn/broker", may: "cmd/firn/cli cmd/firn/reassign cluster/balance"},
+	{packages: "cmd/firn/broker", may: "admin/view cmd/firn/cli cmd/firn/reassign cluster/balance"},
 	{packages: "cmd/firn/txn", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/cluster", may: "cmd/firn/cli admin/view"},
 	{packages: "cmd/firn/erase", may: "cmd/firn/cli cmd/firn/httpapi admin/view tiering/erase/keylist"},

@@ -55,7 +55,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 	pins := newPins(b, h, p, deps)
 	return slices.Concat(
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
-		(&overview.API{Cluster: cluster}).Routes(),
+		(&overview.API{Cluster: cluster}).Routes(), overview.Scrub{Cluster: cluster}.Routes(),
 		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
 		(&undo.API{
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,

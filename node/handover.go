@@ -21,7 +21,7 @@ func handOver(b *base.Base) func(context.Context, kafka.TopicIDPartition, kafka.
 		if !possible {
 			return errors.New("none of those replicas is healthy and in sync")
 		}
-		b.Logger.Info("passing the leadership to a replica that has older records on its disk",
+		b.Logger.Info("passing the leadership to a replica whose log may have records that this one lacks",
 			"partition", tp.String(), "to", change.Leader)
 		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 		defer cancel()

@@ -143,6 +143,8 @@ func operatorRoutes() []operatorRoute {
 	const describe, alter, read = "DESCRIBE CLUSTER:KAFKA-CLUSTER", "ALTER CLUSTER:KAFKA-CLUSTER", "READ TOPIC:COLD"
 	return []operatorRoute{
 		{"GET /api/v1/health", "viewer operator", describe},
+		{"GET /api/v1/scrub", "viewer operator", describe},
+		{"POST /api/v1/scrub", "operator", alter},
 		{"GET /api/v1/tier", "viewer operator", describe},
 		{"GET /api/v1/tier/{topic}", "reader", read},
 		{"GET /api/v1/compaction/{topic}", "reader", read},

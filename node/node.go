@@ -99,6 +99,7 @@ func BaseOptions(cfg config.Config, deps Dependencies) base.Options {
 	return base.Options{
 		Config: cfg, Logger: deps.Logger, Registerer: deps.Registry, FS: deps.FS, PebbleFS: deps.PebbleFS,
 		Network: deps.Network, Now: deps.Now, Features: deps.Features, Boot: deps.Boot, Snapshots: deps.Thresholds.Snapshots,
+		TrustWindow: deps.Thresholds.TrustWindow,
 	}
 }
 

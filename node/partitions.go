@@ -56,6 +56,7 @@ type partitions struct {
 	shares       *share.Manager
 	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
+	scrubber     *storage.Scrubber
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 	repacker     *repack.Repacker
@@ -72,7 +73,7 @@ type partitions struct {
 
 // newPartitions makes the parts. There are no partitions before replicas follow the metadata.
 func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membership, deps Dependencies) *partitions {
-	p := &partitions{membership: m}
+	p := &partitions{membership: m, scrubber: storage.NewScrubber(b.Logs, b.Config.Log.ScrubInterval)}
 	p.directories = newDirectories(b, p.membership.member)
 	p.peers = newPeers(b, deps)
 	p.questions = peers.NewQuestions(p.peers, b.Config.NodeID)

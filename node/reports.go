@@ -90,6 +90,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 	r.drop.Serve()
 	r.compaction.Serve()
 	r.hidden.Serve()
+	survey.ServeScrub(p.questions, p.scrubber)
 	survey.HealthRPC.Serve(nodes, r.watch.Report)
 	return r
 }

@@ -39,6 +39,7 @@ func (n *Node) run() {
 		context.AfterFunc(ctx, h.rewriter.Stop)
 		return p.cleaner.Run(ctx)
 	})
+	parts.Run("scrub", p.scrubber.Run)
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
 	parts.Run("erasures", p.eraser.Run)

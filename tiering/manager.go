@@ -67,9 +67,9 @@ func New(options Options) *Manager {
 		Logger:         options.Logger, Registerer: options.Registerer, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Logs: options.Logs.Log, NewUploadID: options.NewUploadID,
 		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m}, Packer: options.Packer,
-		KeepCorrupt: options.Logs.KeepCorrupt, ConfirmRemote: m.ConfirmRemote,
-		Events:   upload.Events{Failed: events.UploadFailed},
-		Interval: cfg.TaskInterval, Limits: cfg.Uploads,
+		KeepCorrupt: options.Logs.KeepCorrupt,
+		Events:      upload.Events{Failed: events.UploadFailed},
+		Interval:    cfg.TaskInterval, Limits: cfg.Uploads,
 		Deadline: cfg.UploadDeadline, Reservation: cfg.Reservation, Shape: cfg.Shape,
 	})
 	m.reader = fetch.New(fetch.Options{
@@ -134,6 +134,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if m.options.Parked != nil {
 		group.Go(func() error { m.finishDeleted(ctx); return nil })
 	}
+	group.Go(func() error { m.dropCorrupt(ctx); return nil })
 	group.Go(func() error { m.collector.Run(ctx); return nil })
 	return group.Wait()
 }

@@ -38,6 +38,7 @@ type Metadata interface {
 type Logs interface {
 	Log(tp kafka.TopicPartition) (*storage.Log, error)
 	KeepCorrupt(log *storage.Log, baseOffset int64) (path string, err error)
+	DamagedLogs() (logs []*storage.Log, more <-chan struct{})
 }
 
 // Options are what a Manager is made of.

@@ -44,6 +44,7 @@ type coldJob struct {
 	coldKey
 	request   storage.RemoteReadRequest
 	isolation Isolation
+	recheck   bool
 	ctx       context.Context
 	done      func(storage.RemoteReadResult, error)
 	// others want the same records. They are told when these are in memory.
@@ -82,6 +83,9 @@ func (m *Manager) Run(ctx context.Context) error {
 		workers.Go(func() { m.watchFollowers(ctx) })
 		workers.Go(func() { m.wakeWaiting(ctx) })
 	}
+	if m.options.HandOver != nil {
+		workers.Go(func() { m.watchCorrupt(ctx) })
+	}
 	if m.options.ReadByRack {
 		workers.Go(func() { m.watchTouch(ctx) })
 	}
@@ -111,7 +115,9 @@ func (l *coldLane) start(ctx context.Context, read coldRead, done func(storage.R
 		job.others = append(job.others, done)
 		return
 	}
-	job := &coldJob{coldKey: key, request: read.request, isolation: read.isolation, ctx: ctx, done: done}
+	job := &coldJob{
+		coldKey: key, request: read.request, isolation: read.isolation, recheck: read.recheck, ctx: ctx, done: done,
+	}
 	job.request.MaxBytes = min(job.request.MaxBytes, maxColdBytes)
 	select {
 	case l.jobs <- job:
@@ -166,6 +172,7 @@ func (j *coldJob) read() (storage.RemoteReadResult, error) {
 	j.partition.manager.options.Heavy.Yield()
 	found, err := log.Read(storage.ReadRequest{
 		Offset: j.request.Offset, MaxBytes: j.request.MaxBytes, AtLeastOne: j.request.AtLeastOne, UpTo: j.request.UpTo,
+		Recheck: j.recheck, Background: true,
 	})
 	if err != nil || found.Size == 0 {
 		return storage.RemoteReadResult{FirstOffset: found.FirstOffset, NextOffset: found.NextOffset}, err

@@ -107,6 +107,7 @@ type Manager struct {
 	// mutex.
 	applying chan struct{}
 	unserved chan struct{} // a token when a partition has got no log
+	corrupt  chan struct{} // a token when a log has a corrupt segment
 	narrowed []*Partition  // whose ISR has come to be in one place, and that are not flushed since; applying guards it
 	// withheld are replicas whose logs are neither used nor deleted before the broker is registered; applying guards it.
 	withheld map[kafka.TopicIDPartition]bool
@@ -126,6 +127,7 @@ func NewManager(options Options) *Manager {
 		waiters:   purgatory.New[*Partition](),
 		settled:   make(chan struct{}),
 		applying:  make(chan struct{}, 1),
+		corrupt:   make(chan struct{}, 1),
 		unserved:  make(chan struct{}, 1),
 		withheld:  map[kafka.TopicIDPartition]bool{},
 		sessions:  purgatory.New[*Session](),

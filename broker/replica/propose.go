@@ -172,8 +172,8 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []asking, answers []e
 
 // ask takes the partition's ISR change, if it still has one.
 func (p *Partition) ask() (asking, bool) {
-	if p.resigns() {
-		return asking{partition: p, isrChange: command.Resignation(p.id, p.logIsOffline())}, true
+	if request, wanted := p.resignation(); wanted {
+		return asking{partition: p, isrChange: request}, true
 	}
 	state := p.state.Load()
 	if state.followers == nil {

@@ -98,6 +98,7 @@ type coldRead struct {
 	request   storage.RemoteReadRequest
 	local     bool // it is on the disk, and not only in the object store
 	ready     bool // it is remote, but needs no download
+	recheck   bool // see storage.ReadRequest
 	isolation Isolation
 }
 
@@ -187,8 +188,10 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	case isolation == ReadCommitted:
 		upTo = result.LastStableOffset
 	}
-	read, err := f.Partition.readUnlessErased(log, storage.ReadRequest{
+	recheck := f.Partition.isOutsideISR(params.Follower)
+	read, err := f.Partition.readLocal(log, params, storage.ReadRequest{
 		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo, Tally: params.tally,
+		Recheck: recheck,
 	})
 	local := errors.Is(err, vfs.ErrNotResident)
 	switch {
@@ -199,7 +202,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 			f.Partition.topicPartition, f.Offset, kafka.OffsetMovedToTieredStorage)), nil
 	case local || errors.Is(err, storage.ErrNotLocal):
 		return result, &coldRead{
-			partition: f.Partition, local: local, isolation: isolation,
+			partition: f.Partition, local: local, isolation: isolation, recheck: recheck,
 			request: storage.RemoteReadRequest{
 				Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: true, UpTo: upTo,
 			},
@@ -232,6 +235,17 @@ func outOfRange(log *storage.Log, params *FetchParams) kafka.Errno {
 		return kafka.OffsetMovedToTieredStorage
 	}
 	return kafka.OffsetOutOfRange
+}
+
+// readLocal returns storage.ErrNotLocal for all offsets that the reader has to get from the bucket.
+func (p *Partition) readLocal(log *storage.Log, params *FetchParams, req storage.ReadRequest) (
+	storage.ReadResult, error,
+) {
+	read, err := p.readUnlessErased(log, req)
+	if err != nil && params.Follower == nil && p.readsAround(req.Offset, err) {
+		err = storage.ErrNotLocal
+	}
+	return read, err
 }
 
 // readLocal reads what is in memory, if somebody else reads what is not.

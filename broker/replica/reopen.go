@@ -103,8 +103,8 @@ func (m *Manager) openAgain() (served, left bool) {
 	defer func() { <-m.applying }()
 	img := m.newest()
 	faulty := slices.DeleteFunc(m.Partitions(), func(p *Partition) bool {
-		log, err := p.usableLog()
-		return err == nil && log.Damage() == nil
+		_, err := p.usableLog()
+		return err == nil && p.damage() == nil
 	})
 	var fresh []opening
 	for _, p := range faulty {

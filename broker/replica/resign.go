@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -14,7 +16,7 @@ import (
 // replica, it leaves it the leadership, or elects it, although others could serve.
 func (p *Partition) resigns() bool {
 	log, err := p.usableLog()
-	if deleted := p.state.Load().deleted; deleted || err == nil && log.Damage() == nil {
+	if deleted := p.state.Load().deleted; deleted || err == nil && p.damage() == nil {
 		return !deleted && p.resignsToRereplicate()
 	}
 	img, own := p.manager.newest(), p.manager.options.BrokerID
@@ -25,13 +27,26 @@ func (p *Partition) resigns() bool {
 	case len(spec.Replicas) > 1 && (spec.Leader == own || spec.Leader == kafka.NoBroker) && p.logIsOffline():
 		return true // the last in-sync replica gives up the leadership, and an unclean election has to avoid this one
 	case !spec.CountsOn(own):
-		return log != nil && log.Damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
+		return log != nil && p.damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
 	case err != nil:
 		return spec.CanSpare(own)
 	}
-	// It serves but for a segment, which is no reason to stop the writes while another replica is on its way back.
-	spare := len(spec.ISR) > spec.Minimum() || len(spec.ISR) == len(spec.Replicas) || !p.state.Load().inSync
+	spare := !p.state.Load().inSync || p.mayLeaveISR(img, spec)
 	return spare && spec.Leader != kafka.NoBroker && spec.CanSpare(own)
+}
+
+// resignation returns the request for resigns. That of an in-sync replica with a corrupt segment is valid only for the
+// ISR that it has seen, because another replica may resign at the same time.
+func (p *Partition) resignation() (request command.ISRChange, wanted bool) {
+	seen, found := p.manager.newest().PartitionByID(p.id)
+	if !p.resigns() {
+		return request, false
+	}
+	request = command.Resignation(p.id, p.logIsOffline())
+	if _, err := p.usableLog(); err == nil && found && seen.CountsOn(p.manager.options.BrokerID) {
+		request.PartitionEpoch = ^seen.PartitionEpoch // older controllers ignore it
+	}
+	return request, true
 }
 
 func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(p.topicPartition) }
@@ -39,12 +54,15 @@ func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(
 // offerResignation has the controller told so, with the requests for other in-sync replicas, and a damaged log replaced
 // once it knows.
 func (p *Partition) offerResignation() {
+	if p.log != nil && p.log.DamagedSegments() != nil {
+		retry.Wake(p.manager.corrupt)
+	}
 	if state := p.state.Load(); state.leader != p.manager.options.BrokerID && p.corruptWhileDisabling(state) {
 		p.manager.led.note(p) // the next fetch withdraws its local log start offset
 	}
 	if p.manager.options.ChangeISR != nil && p.resigns() {
 		p.manager.isrQueue.add(p)
-	} else if p.log != nil && (p.log.Err() != nil || p.log.Damage() != nil) && !p.state.Load().inSync {
+	} else if p.log != nil && (p.log.Err() != nil || p.damage() != nil) && !p.state.Load().inSync {
 		p.manager.openSoon()
 	}
 }
@@ -52,7 +70,7 @@ func (p *Partition) offerResignation() {
 // mayBeReplaced reports whether the log of a partition is damaged, and may begin empty. A leader that has seen it catch
 // up could else take it for one in sync afterwards.
 func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
-	return p.log.Damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
+	return p.damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
 }
 
 // mayProve reports whether the leader may learn how far the log goes. A damaged one that is out of sync stays so.
@@ -60,7 +78,7 @@ func (p *Partition) mayProve(state *leadership) error {
 	unfit := func() error {
 		err := p.log.Err()
 		if err == nil && !state.inSync {
-			err = p.log.Damage()
+			err = p.damage()
 		}
 		if err == nil && p.log.Closed() { // checked last: the files of its replacement make a missing segment look present
 			err = fmt.Errorf("the log of %s is closed: %w", p.topicPartition, kafka.KafkaStorageError)

@@ -17,6 +17,7 @@ type checkMode struct {
 	always     bool // even those that were written or checked recently
 	resident   bool // fail with vfs.ErrNotResident instead of waiting for the disk
 	background bool // yield to live traffic
+	widened    bool // the range was extended to the predecessor of its first batch
 }
 
 // checkRested checks the batches at the positions [from, to) that are not trusted. The view must be acquired.
@@ -73,6 +74,11 @@ func (v *segmentView) check(from, to int64, mode checkMode) (end int64, err erro
 		}
 		if err := order.add(header, position); err != nil {
 			return position, scan.corrupt(position, err)
+		}
+		if position == from && from > 0 && !mode.widened && order.contradicts(order.previous) {
+			before, _ := findPosition(v.offsets, from-1)
+			mode.widened = true
+			return v.check(int64(before.position), to, mode)
 		}
 		if position >= to {
 			return position, nil

@@ -53,3 +53,14 @@ func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
 	n, _ := read.Region.ReadAt(header, 0)
 	return header.LeaderEpoch(), n == len(header)
 }
+
+// UploadedEnd returns the offset below which the local segments are known to be copies of the remote ones, or 0.
+func (l *Log) UploadedEnd(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderEpoch) int64 {
+	l.mu.Lock()
+	leads := l.leads
+	l.mu.Unlock()
+	if !leads && l.EndOffset() >= remoteEnd && l.DivergesFrom(remoteStart, remoteEnd, lastEpoch) {
+		return 0
+	}
+	return min(remoteEnd, l.HighWatermark())
+}

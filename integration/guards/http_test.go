@@ -123,6 +123,8 @@ func httpRows(o objects) []routeRow {
 		{pattern: "GET /api/v1/pins"},
 		{pattern: "POST /api/v1/pins/{id}"},
 		{pattern: "DELETE /api/v1/pins/{id}"},
+		{pattern: "GET /api/v1/scrub"},
+		{pattern: "POST /api/v1/scrub", repeat: "broker=1", allocates: job},
 		{pattern: "GET /api/v1/compaction/{topic}"},
 		{pattern: "POST /api/v1/compaction/{topic}", repeat: "partition=0", allocates: job},
 		{pattern: "POST /api/v1/verify", query: "depth=listing", repeat: topic, allocates: job},

@@ -25,6 +25,7 @@ const (
 	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
 	Health           Kind = 'H' // a node's health report
 	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
+	Scrub            Kind = 's' // returns or starts the check of a broker's sealed segments
 	RetainedFrom     Kind = 'U' // where retention would start some partitions; needs feature level 3
 	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
 	DropRemote       Kind = 'Y' // gives up records so that disabling tiered storage finishes; needs feature level 9
@@ -99,6 +100,7 @@ func Table() []Spec {
 		{Verification, "Verification", ToBroker | ToController, JSON, "0.3"},
 		{Health, "Health", ToBroker | ToController, JSON, "0.3"},
 		{Compaction, "Compaction", ToBroker, JSON, "0.3"},
+		{Scrub, "Scrub", ToBroker, JSON, "0.6"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, "0.4"},
 		{Pack, "Pack", ToBroker, JSON, "0.4"},
 		{DropRemote, "DropRemote", ToBroker, JSON, "0.5"},

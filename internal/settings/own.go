@@ -25,6 +25,9 @@ func ownRows() []row {
 				"and auto is group while the ISR is on one broker or rack."},
 		{"firn.metrics.partitions.max", Int, "1000", ReadOnly, atLeast(0), Acts,
 			"Number of partitions above which /metrics omits the per-partition series."},
+		{"firn.log.scrub.interval.ms", Long, "604800000", ReadOnly, atLeast(0), Acts,
+			"Time within which a broker checks each of its sealed segments for corruption. With 0, it does so only when " +
+				"`firn broker scrub` requests it."},
 		{"firn.log.dirs.reserve.bytes", Long, "268435456", ReadOnly, atLeast(0), Acts,
 			"Free bytes in a log or metadata directory below which produce requests are rejected. An eighth of it, at most 32 " +
 				"MiB, is held by the file ballast beside the metadata, which is deleted if that disk still fills up."},

@@ -6,6 +6,8 @@ import "time"
 type Overrides struct {
 	Snapshots Snapshots
 	Manifest  Manifest
+	// TrustWindow is how long written or checked bytes of a log are served without a check.
+	TrustWindow time.Duration
 }
 
 // Snapshots say when the metadata log is truncated. Sizes are weights, as raftlog.Log.Weight computes them.

@@ -46,9 +46,14 @@ func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, requests []
 }
 
 // grant gives the change that a request asks for. By one without members any replica says that it cannot use its
-// log.
+// log. A negative partition epoch in that request is the complement of the only one in which it is valid.
 func grant(img *image.Image, broker kafka.BrokerID, request *command.ISRChange) (command.PartitionChange, error) {
 	if len(request.ISR) == 0 {
+		if p, found := img.PartitionByID(request.Partition); found && request.PartitionEpoch < 0 &&
+			p.PartitionEpoch != ^request.PartitionEpoch {
+			return command.PartitionChange{}, fmt.Errorf("%s has changed since its replica on broker %d resigned: %w",
+				request.Partition, broker, kafka.InvalidUpdateVersion)
+		}
 		return resign(img, broker, request.Partition)
 	}
 	if err := checkISRChange(img, broker, request); err != nil {

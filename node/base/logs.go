@@ -72,6 +72,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		Expected:           m.expectedDirectory,
 		Deleted:            m.wasDeleted,
 		Deletion:           m.deletionOf,
+		TrustWindow:        m.TrustWindow,
 		Recalls:            true,
 		Logger:             logger, Registerer: m.Registerer,
 	})

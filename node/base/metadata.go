@@ -45,6 +45,8 @@ type Options struct {
 	Boot kafka.UUID
 	// Snapshots say when the metadata log is truncated; zero means the defaults.
 	Snapshots thresholds.Snapshots
+	// TrustWindow is that of storage.ManagerOptions.
+	TrustWindow time.Duration
 	// Channels secure the connections to and from other nodes; nil will do for a node that has none.
 	Channels *channel.Channels
 	// Restoring says that a restore makes the directories: it may use them before they are finished.

@@ -179,6 +179,8 @@ type LogConfig struct {
 	// ReserveBytes is the free space below which produce requests are turned away (firn.log.dirs.reserve.bytes,
 	// 256 MiB).
 	ReserveBytes int64
+	// ScrubInterval is firn.log.scrub.interval.ms.
+	ScrubInterval time.Duration
 	// DiskTimeout is how long one disk operation may take before the node counts as sick (firn.disk.timeout.ms, 5 s).
 	DiskTimeout time.Duration
 	// HeaderOnlyValidation leaves the records inside batches unchecked (firn.record.validation=header, false).

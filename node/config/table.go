@@ -70,6 +70,7 @@ func logRows(c *Config) []row {
 	return []row{
 		{"firn.log.flush.policy", into(&c.Log.FlushPolicy, text)},
 		{"firn.log.dirs.reserve.bytes", into(&c.Log.ReserveBytes, settings.ParseLong)},
+		{"firn.log.scrub.interval.ms", into(&c.Log.ScrubInterval, milliseconds)},
 		{"firn.disk.timeout.ms", into(&c.Log.DiskTimeout, milliseconds)},
 		{"firn.record.validation", into(&c.Log.HeaderOnlyValidation, func(text string) (bool, error) {
 			return text == "header", nil

@@ -35,9 +35,6 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 		if tier, err = t.sealDue(ctx, log, tier); err != nil {
 			return err
 		}
-		if err = t.dropCorrupt(ctx, log, tier); err != nil {
-			return err
-		}
 		if err = t.fill(p, tier.End); err != nil || len(p.flights) == 0 {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/metastore/command"
@@ -18,12 +17,7 @@ import (
 type losses struct {
 	any     atomic.Bool
 	version int64 // of the tier state that was checked last; only Run uses it
-	// confirmAt is when dropCorrupt may ask the bucket again; only Run uses it.
-	confirmAt time.Time
 }
-
-// confirmInterval is the time between two attempts to confirm the remote copies of local segments.
-const confirmInterval = time.Minute
 
 // HasLostOffsets reports whether the remote segments may have lost offsets.
 func (t *Task) HasLostOffsets() bool { return t.losses.any.Load() }
@@ -103,32 +97,4 @@ func (t *Task) salvage(ctx context.Context, files storage.SegmentFiles, tail seg
 			"base", lost.BaseOffset, "end", lost.EndOffset)
 	}
 	return object, nil
-}
-
-// dropCorrupt deletes the local segments up to the last corrupt one that is uploaded, if no replica can replace them.
-// The bucket then serves the intact batches, which the local segment does not. They stay while the bucket does not
-// confirm its copies, and that stops no upload.
-func (t *Task) dropCorrupt(ctx context.Context, log *storage.Log, tier image.TierState) error {
-	if log.Damage() == nil || t.maySalvage() != nil || time.Now().Before(t.losses.confirmAt) {
-		return nil
-	}
-	end := int64(0)
-	for _, s := range log.Segments() {
-		if s.Damaged && s.EndOffset <= tier.End {
-			end = s.EndOffset
-		}
-	}
-	if end == 0 {
-		return nil
-	}
-	if err := t.options.ConfirmRemote(ctx, t.partition.ID, log.LocalLogStartOffset(), end); err != nil {
-		if ctx.Err() == nil {
-			t.logger().Warn("keeping a corrupt local segment and those before it: their remote copies are not confirmed",
-				"end", end, "err", err)
-		}
-		t.losses.confirmAt = time.Now().Add(confirmInterval)
-		return ctx.Err()
-	}
-	_, err := log.MoveLocalStart(end, "corrupt segment")
-	return err
 }

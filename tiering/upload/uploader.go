@@ -70,8 +70,6 @@ type Options struct {
 	NewUploadID func() kafka.UUID // random: an id is never drawn twice
 	// KeepCorrupt copies a local segment to a directory of lost records.
 	KeepCorrupt func(log *storage.Log, baseOffset int64) (path string, err error)
-	// ConfirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to).
-	ConfirmRemote func(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error
 	// Checkpointed waits until a checkpoint knows the topic as it is now, since a restore could do nothing with a segment
 	// of a topic that it does not know; nil does not wait.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error

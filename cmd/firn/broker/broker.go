@@ -13,8 +13,8 @@ import (
 
 // Command is `firn broker`.
 func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "broker", Short: "List, drain and unregister brokers"},
-		listCommand(), drainCommand(), unregisterCommand())
+	return cli.CommandGroup(&cobra.Command{Use: "broker", Short: "List, drain, scrub and unregister brokers"},
+		listCommand(), drainCommand(), scrubCommand(), unregisterCommand())
 }
 
 // parseIDs reads the ids of brokers, in order and each once.

@@ -1,0 +1,58 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/rpc"
+)
+
+// ScrubRPC returns or starts the check of a broker's sealed segments.
+const ScrubRPC = rpc.Method[ScrubRequest, view.BrokerScrub](rpc.Scrub)
+
+// ScrubRequest is the request of ScrubRPC.
+type ScrubRequest struct{ Start bool }
+
+// ServeScrub registers the handler of ScrubRPC.
+func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
+	ScrubRPC.Serve(server, func(_ context.Context, request ScrubRequest) (view.BrokerScrub, error) {
+		if request.Start {
+			scrubber.Request()
+		}
+		status := scrubber.Status()
+		shown := view.BrokerScrub{
+			RequestedAt: status.RequestedAt, Running: status.Running, Bytes: status.Bytes,
+			CheckedBytes: status.CheckedBytes, Failed: status.Failed,
+		}
+		for _, found := range status.Findings {
+			detail := found.Err.Error()
+			if found.Partition.Topic == "" { // the error may name any topic
+				detail = "a log directory has failed"
+			}
+			shown.Findings = append(shown.Findings, view.ScrubFinding{
+				Topic: found.Partition.Topic, Partition: found.Partition.Partition, BaseOffset: found.BaseOffset,
+				EndOffset: found.EndOffset, Detail: detail,
+			})
+		}
+		return shown, nil
+	})
+}
+
+// damageReason names the offsets of a log's corrupt segments, or else the reason of the operating system.
+func damageReason(log *storage.Log, err error) string {
+	if log == nil || log.Err() != nil {
+		return systemReason(err)
+	}
+	damaged := log.DamagedSegments()
+	if len(damaged) == 0 {
+		return systemReason(err)
+	}
+	where := fmt.Sprintf("offsets %d to %d of %s", damaged[0].BaseOffset, damaged[len(damaged)-1].EndOffset-1,
+		log.TopicPartition())
+	if len(damaged) > 1 {
+		return fmt.Sprintf("%d segments within %s", len(damaged), where)
+	}
+	return "the segment with " + where
+}

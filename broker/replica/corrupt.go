@@ -1,0 +1,129 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// A corrupt segment that is uploaded is read from the bucket, until tiered storage drops it. Any other one makes the
+// replica resign (resign.go). While neither has happened, a leader passes the leadership on and stays in the ISR.
+
+const (
+	// corruptionInterval is the time between two looks at the corrupt logs.
+	corruptionInterval = 5 * time.Second
+	// handOverInterval limits the leader changes of a partition whose logs are all corrupt.
+	handOverInterval = 30 * time.Second
+)
+
+// damage returns why the log must be replaced, or nil.
+func (p *Partition) damage() error {
+	if p.log.Damage() == nil {
+		return nil
+	}
+	if breakage.NoLocalRepair {
+		return p.log.Err()
+	}
+	return p.log.DamageAbove(p.uploadedEnd())
+}
+
+// uploadedEnd returns the offset below which the bucket can take the place of the local segments.
+func (p *Partition) uploadedEnd() int64 {
+	state := p.state.Load()
+	if state == nil || state.tier == nil || !p.Config().RemoteStorageEnable {
+		return 0
+	}
+	return p.log.UploadedEnd(state.tier.Start, state.tier.End, state.tier.LastEpoch())
+}
+
+// readsAround reports whether a consumer gets an offset from the bucket, because its local read has failed.
+func (p *Partition) readsAround(offset int64, err error) bool {
+	unreadable := errors.Is(err, kafka.KafkaStorageError) && p.log.Err() == nil ||
+		slices.ContainsFunc(p.log.DamagedSegments(), func(s storage.Damaged) bool {
+			return s.BaseOffset <= offset && offset < s.EndOffset
+		})
+	return unreadable && !breakage.NoLocalRepair && !errors.Is(err, kafka.OffsetOutOfRange) && offset < p.uploadedEnd()
+}
+
+// isOutsideISR reports whether a fetch comes from a follower that is catching up. It would reject a corrupt batch
+// without telling the leader.
+func (p *Partition) isOutsideISR(follower *Follower) bool {
+	if state := p.state.Load(); follower == nil || state.isr == state.replicas {
+		return false
+	}
+	spec, found := p.manager.newest().PartitionByID(p.id)
+	return found && !slices.Contains(spec.ISR, follower.ID)
+}
+
+// mayLeaveISR reports whether an in-sync replica may be replaced now because of a corrupt segment.
+func (p *Partition) mayLeaveISR(img *image.Image, spec *image.Partition) bool {
+	blocksReaders := p.log.FailedReads() > 0
+	if len(spec.ISR) <= spec.Minimum() { // writes stop until it is back
+		return blocksReaders && len(spec.ISR) == len(spec.Replicas)
+	}
+	// The other logs may be corrupt elsewhere, so a replica that is catching up may need this one.
+	catchingUp := slices.ContainsFunc(spec.Replicas, func(id kafka.BrokerID) bool {
+		broker, alive := img.Alive(id)
+		return alive && broker.Serves(spec.Directory(id)) && !slices.Contains(spec.ISR, id)
+	})
+	return !catchingUp && (blocksReaders || p.log.HasRoomForCopy())
+}
+
+// lastHandOver is when a corrupt leader last passed the leadership on, and how many reads had failed by then.
+type lastHandOver struct {
+	at          time.Time
+	failedReads int64
+}
+
+// watchCorrupt looks after the corrupt logs until ctx ends. It rests while there is none.
+func (m *Manager) watchCorrupt(ctx context.Context) {
+	var known map[*Partition]lastHandOver
+	for {
+		if len(known) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-m.corrupt:
+			}
+		}
+		if retry.Sleep(ctx, corruptionInterval) != nil {
+			return
+		}
+		before := known
+		known = map[*Partition]lastHandOver{}
+		for _, p := range m.Partitions() {
+			if log, err := p.usableLog(); err != nil || log.Damage() == nil {
+				continue
+			}
+			p.offerResignation() // the other brokers or the free space may have changed
+			last, persists := before[p]
+			if persists {
+				last = p.handOverCorrupt(ctx, last)
+			}
+			known[p] = last
+		}
+	}
+}
+
+// handOverCorrupt passes the leadership to the next replica. It does so again only if further reads have failed.
+func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) lastHandOver {
+	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads()}
+	spec, found := m.newest().PartitionByID(p.id)
+	if !found || spec.Leader != m.options.BrokerID || len(spec.ISR) < 2 || breakage.NoLocalRepair ||
+		!last.at.IsZero() && (now.failedReads == last.failedReads || now.at.Sub(last.at) < handOverInterval) {
+		return last
+	}
+	own := slices.Index(spec.Replicas, spec.Leader)
+	for _, next := range slices.Concat(spec.Replicas[own+1:], spec.Replicas[:own]) {
+		if m.options.HandOver(ctx, p.id, spec.Epoch, []kafka.BrokerID{next}) == nil {
+			return now
+		}
+	}
+	return last
+}
