@@ -18,13 +18,8 @@ const opener = ".open"
 // every operation fails with ErrUnavailable.
 func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 	d := newDirectory(fsys, dir)
-	if d.checkRoot() != nil {
-		return d, nil
-	}
-	if err := d.noteReplaced(); err != nil {
-		return nil, fmt.Errorf("open the bucket in %s: %w", dir, err)
-	}
-	return NewDirectory(fsys, dir)
+	_ = d.ensureOpen(context.Background()) // each write tries again, so the probe reports a full or missing volume
+	return d, nil
 }
 
 // replacedName is the file that keeps an operator's declaration that the objects are lost, until the node has acted on
@@ -77,7 +72,7 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// ensureOpen prepares for writes a Directory whose root was missing at the start.
+// ensureOpen prepares for writes a Directory that could not be opened at the start.
 func (d *Directory) ensureOpen(ctx context.Context) error {
 	release, err := d.claim(ctx, opener)
 	if err != nil {

@@ -57,7 +57,9 @@ type Dependencies struct {
 }
 
 // Open makes the store that a URL names and probes it. A store that cannot be reached is no error: it is probed again
-// by Run, and until then every operation fails with ErrUnavailable. A store that answers but cannot be used is one.
+// by Run, and until then every operation fails with ErrUnavailable. A store that answers but cannot be used is one,
+// unless it is reopened: it may be full, or a proxy may have lost its route. One that accepts requests and gets them
+// wrong, as by ignoring encryption, is always rejected.
 func Open(ctx context.Context, text string, deps Dependencies) (*Store, error) {
 	directory := NewDirectory
 	if deps.Reopen {
@@ -74,6 +76,9 @@ func Open(ctx context.Context, text string, deps Dependencies) (*Store, error) {
 		return store, nil
 	case errors.Is(err, ErrUnavailable) && !needsOperator(err):
 		deps.Logger.Error("failed to reach the object store, retrying", "err", err)
+		return store, nil
+	case deps.Reopen && ctx.Err() == nil && errors.As(err, new(*Error)):
+		deps.Logger.Error("object store is not usable, retrying", "err", err)
 		return store, nil
 	}
 	return nil, errors.Join(err, store.Close())

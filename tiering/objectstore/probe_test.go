@@ -158,3 +158,19 @@ func TestRequestsAreCountedAsTheyAreBilled(t *testing.T) {
 		}
 	}
 }
+
+func TestAProbeThatFailsRejectsOnlyANewStore(t *testing.T) {
+	setCredentials(t)
+	for status, code := range map[int]string{400: "XMinioAdminBucketQuotaExceeded", 403: "AccessDenied", 404: ""} {
+		for _, reopen := range []bool{false, true} {
+			network, logged := newStandIn(t), &lines{}
+			network.intercept = func(*http.Request, []byte) *http.Response { return rejection(status, code, "x") }
+			deps := testDependencies(logged, network, prometheus.NewRegistry())
+			deps.Reopen = reopen
+			_, err := Open(t.Context(), "s3://bucket?endpoint=http://store:9000", deps)
+			if (err == nil) != reopen || strings.Contains(logged.String(), "not usable") != reopen {
+				t.Errorf("status %d, reopened %t: %v, logged:\n%s", status, reopen, err, logged)
+			}
+		}
+	}
+}
