@@ -8,6 +8,12 @@ import (
 )
 
 func (j *judge) attachments() {
+	if j.EndpointsUnrestricted {
+		j.find("attach_endpoints_unrestricted", view.Notice, &subject{count: 1},
+			"A user with Alter on the cluster can attach a bucket at any endpoint, which then receives the nodes' object "+
+				"store credentials.",
+			"Set `firn.attach.allowed.endpoints` on all nodes: to the endpoints that you trust, or to `none`.")
+	}
 	skipped := &subject{}
 	for _, a := range j.Attachments {
 		source, one := foreign(cmp.Or(a.Cluster, a.URL)), &subject{count: 1}

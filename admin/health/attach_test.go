@@ -27,3 +27,12 @@ func TestAttachmentsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestAttachEndpointsThatAreUnrestrictedAreANotice(t *testing.T) {
+	f := well()
+	f.EndpointsUnrestricted = true
+	got := Judge(f, Sight{all, all})
+	if got.Status != view.OK || len(got.Findings) != 1 || got.Findings[0].Check != "attach_endpoints_unrestricted" {
+		t.Errorf("%+v", got)
+	}
+}

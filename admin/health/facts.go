@@ -32,6 +32,8 @@ type Facts struct {
 	Cordoned []kafka.BrokerID
 	// Attachments are as the controller reports them.
 	Attachments []view.Attachment
+	// EndpointsUnrestricted says that this node has an authorizer, and no firn.attach.allowed.endpoints.
+	EndpointsUnrestricted bool
 	// UnlistedEndpoint reports whether a URL sends the nodes' credentials where a user has chosen. It may be nil.
 	UnlistedEndpoint func(url string) bool
 	// Links are as the controller reports them.

@@ -30,8 +30,9 @@ type Health struct {
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
 	OwnLevel int16
-	// UnlistedEndpoint is that of health.Facts.
-	UnlistedEndpoint func(url string) bool
+	// EndpointsUnrestricted and UnlistedEndpoint are those of health.Facts.
+	EndpointsUnrestricted bool
+	UnlistedEndpoint      func(url string) bool
 	// Attachments describes the attached clusters.
 	Attachments func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
@@ -74,7 +75,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 			facts.Quorum.Leader = kafka.NoBroker
 		}
 	})
-	facts.UnlistedEndpoint = h.UnlistedEndpoint
+	facts.EndpointsUnrestricted, facts.UnlistedEndpoint = h.EndpointsUnrestricted, h.UnlistedEndpoint
 	asking.Go(func() { facts.Attachments = h.Attachments(ctx, func(string) bool { return true }) })
 	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()
