@@ -194,3 +194,28 @@ func TestUndoneRestoreDoesNotStartAfterAnotherRestore(t *testing.T) {
 		d.Equal("keys", d.keys(), before)
 	})
 }
+
+func TestAdoptLeavesTheBucketOfARunningPredecessor(t *testing.T) {
+	inDrill(t, nil, func(d *drill) {
+		copied, before := objectstore.NewMemory(), d.keys()
+		for _, key := range before {
+			data := make([]byte, testbed.Try(d.bucket.Stat(d.Ctx(), key)).OrFail(d.T).Size)
+			testbed.Try(d.bucket.Get(d.Ctx(), key, 0, data)).OrFail(d.T)
+			testbed.Try(copied.PutIfAbsent(d.Ctx(), key, data)).OrFail(d.T)
+		}
+		clone := d.NewHost("clone", copied)
+		_, _, err := d.restore(clone, firn.RestoreOptions{})
+		d.fails(err, "is a copy")
+		clone.RestoreWith(firn.RestoreOptions{Force: true})
+		clone.Stop()
+
+		config, deps := clone.Setup()
+		deps.Bucket = d.bucket
+		_, err = restore.Adopt(d.Ctx(), config, deps, restore.AdoptOptions{Execute: true})
+		d.fails(err, "is still running")
+		d.Equal("keys", d.keys(), before)
+		d.production.Stop()
+		_, err = restore.Adopt(d.Ctx(), config, deps, restore.AdoptOptions{Execute: true})
+		d.Must(err)
+	})
+}

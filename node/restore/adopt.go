@@ -75,6 +75,9 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	if err := rejectUndone(adoption, metadata); err != nil {
 		return nil, err
 	}
+	if err := rejectRunning(ctx, &files, bucket, adoption); err != nil {
+		return nil, err
+	}
 	report = &AdoptReport{Adopted: adoption.Pending}
 	if store, named := bucket.(*objectstore.Store); named {
 		report.Store = store.String()
@@ -107,13 +110,29 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 }
 
 // rejectUndone keeps the directories of an undone restore from taking the bucket again. A node that has never started
-// has nothing that a new restore lacks, and only a restore asks whether the old cluster is running.
+// has nothing that a new restore lacks.
 func rejectUndone(adoption *owner.Adoption, metadata *metastore.Recovery) error {
-	if unstarted, err := node.IsUnstarted(metadata.State()); err != nil || !unstarted || !adoption.Reclaims() {
+	if unstarted, err := node.IsUnstarted(metadata.State()); err != nil || !unstarted || len(adoption.Reclaims()) == 0 {
 		return err
 	}
 	return errors.New("this restored node has never started, and the old cluster owns this store, as after " +
 		"--take-back: correct firn.object.store, or empty the node's directories")
+}
+
+// rejectRunning keeps a node that was restored from a copy of a bucket from taking the original from its cluster.
+func rejectRunning(ctx context.Context, files *base.Options, bucket objectstore.Bucket, adoption *owner.Adoption,
+) error {
+	for _, cluster := range adoption.Reclaims() {
+		root, err := checkpoint.NewestRoot(ctx, bucket, cluster)
+		if err == nil {
+			err = askClusters(ctx, files, "it owns this store, and an adoption would stop its uploads: set "+
+				"firn.object.store to the store from which this node was restored, or stop that cluster", root)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func takeBack(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,

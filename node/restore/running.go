@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
@@ -42,22 +43,32 @@ func (r *restoration) checkStopped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return askClusters(ctx, &r.files, "if this store is the one that it uses, a restore would stop its uploads: stop "+
+		"it first, or rehearse with --dry-run or `firn serve --attach`; if this store is a copy, add --force, which "+
+		"changes only the copy", roots...)
+}
+
+// askClusters returns an error with the advice if a broker of one of the checkpoints responds.
+func askClusters(ctx context.Context, files *base.Options, advice string, roots ...*checkpoint.Root) error {
 	// A restore does not need the node's keys. Without them, only listeners that require a certificate go unasked.
-	channels, _ := channel.Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), r.files.Config)
+	channels, _ := channel.Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), files.Config)
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	group, asking := errgroup.WithContext(asking)
 	group.SetLimit(maxAsked)
 	for _, root := range roots {
 		if len(root.Addresses) == 0 {
-			r.files.Logger.Warn("taking over a cluster that may still be running: its checkpoint has no addresses to ask",
+			files.Logger.Warn("taking over a cluster that may still be running: its checkpoint has no addresses to ask",
 				"cluster", root.ClusterID.Hex(), "feature_level", root.FeatureLevel)
 		}
 		for _, address := range root.Addresses {
-			group.Go(func() error { return r.askBroker(asking, root.ClusterID, address, channels) })
+			group.Go(func() error { return askBroker(asking, files, root.ClusterID, address, channels) })
 		}
 	}
-	return errors.Join(group.Wait(), ctx.Err())
+	if err := group.Wait(); err != nil {
+		return fmt.Errorf("%w; %s", err, advice)
+	}
+	return ctx.Err()
 }
 
 // losingRoots returns the checkpoints of the clusters that the restore replaces: none if it has its claim already.
@@ -70,22 +81,19 @@ func (r *restoration) losingRoots(ctx context.Context) ([]*checkpoint.Root, erro
 	if owner == r.plan.Cluster || r.options.TakeOver.IsZero() {
 		return roots, nil
 	}
-	switch read, err := checkpoint.Read(ctx, r.bucket, owner); {
-	case errors.Is(err, checkpoint.ErrNone):
-		return roots, nil
-	case err != nil:
-		return nil, err
-	default:
-		return append(roots, &read.Root), nil
+	root, err := checkpoint.NewestRoot(ctx, r.bucket, owner)
+	if err != nil || root.ID.IsZero() { // its restore has not finished
+		return roots, err
 	}
+	return append(roots, root), nil
 }
 
 // askBroker returns an error only if a broker of the cluster responds.
-func (r *restoration) askBroker(ctx context.Context, cluster kafka.UUID, address checkpoint.Address,
+func askBroker(ctx context.Context, files *base.Options, cluster kafka.UUID, address checkpoint.Address,
 	channels *channel.Channels,
 ) error {
 	hostPort := net.JoinHostPort(address.Host, strconv.Itoa(int(address.Port)))
-	raw, err := r.files.Network.Dial(ctx, hostPort)
+	raw, err := files.Network.Dial(ctx, hostPort)
 	if err != nil {
 		return nil // that is what a lost broker looks like
 	}
@@ -104,11 +112,9 @@ func (r *restoration) askBroker(ctx context.Context, cluster kafka.UUID, address
 	}
 	switch running, err := isBrokerOf(conn, cluster, address.Broker); {
 	case running:
-		return fmt.Errorf("cluster %s is still running: broker %d responds at %s, and a restore would stop its uploads; "+
-			"rehearse with --dry-run or `firn serve --attach`, stop that cluster, or add --force to take its bucket anyway",
-			cluster.Hex(), address.Broker, hostPort)
+		return fmt.Errorf("cluster %s is still running: broker %d responds at %s", cluster.Hex(), address.Broker, hostPort)
 	case err != nil && !errors.Is(ctx.Err(), context.Canceled):
-		r.files.Logger.Warn("failed to identify the process at an address of the old cluster, which may still be running",
+		files.Logger.Warn("failed to identify the process at an address of the old cluster, which may still be running",
 			"broker", address.Broker, "address", hostPort, "err", err)
 	}
 	return nil

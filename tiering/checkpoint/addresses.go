@@ -1,12 +1,14 @@
 package checkpoint
 
 import (
+	"context"
 	"encoding/binary"
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Address is a listener of a broker, at which a restore asks whether the cluster is still running.
@@ -62,4 +64,17 @@ func (w *Writer) addresses(img *image.Image, level int16) (all []Address) {
 		}
 	}
 	return all
+}
+
+// NewestRoot returns a cluster's newest intact root, which has the addresses even if its shards are lost. If there is
+// none, the result has only the cluster id.
+func NewestRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Root, error) {
+	s := &salvage{bucket: bucket, cluster: cluster}
+	if err := s.readRoots(ctx); err != nil && !isUnreadable(err) {
+		return nil, err
+	}
+	if len(s.roots) == 0 {
+		return &Root{ClusterID: cluster}, nil
+	}
+	return s.roots[0], nil
 }

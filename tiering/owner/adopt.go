@@ -85,8 +85,8 @@ func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metad
 	return &Adoption{Stop: v.stop, Pending: v.adopted, checker: c, verdict: v}, nil
 }
 
-// Reclaims reports whether the adoption would take over a predecessor that has checkpoints, and so may be running.
-func (a *Adoption) Reclaims() bool { return len(a.verdict.returned) > 0 }
+// Reclaims returns the predecessors that the adoption would take over, and that have checkpoints and so may be running.
+func (a *Adoption) Reclaims() []kafka.UUID { return a.verdict.returned }
 
 // Execute records the adoption in the bucket. That removes nothing: the controller carries it out with its next
 // checkpoint, and only if its metadata still has the same newest one. So an outdated node of a healthy cluster cannot

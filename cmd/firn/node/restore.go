@@ -64,8 +64,9 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
-		"restore although segments are missing or corrupt, without their records")
-	cmd.Flags().BoolVar(&flags.force, "force", false, "take the bucket even if the old cluster is still running")
+		"restore although segments or checkpoint shards are missing or corrupt")
+	cmd.Flags().BoolVar(&flags.force, "force", false,
+		"restore although the old cluster is running, as from a copy of its bucket")
 	cmd.Flags().BoolVar(&flags.reuse, "reuse-offsets", false,
 		"give new records the offsets of lost ones; a reader that has stored such an offset skips records")
 	cmd.Flags().StringVar(&flags.rewind, "rewind-groups", "",

@@ -52,7 +52,7 @@ func TierAdoptCommand() *cobra.Command {
 				return nil, cli.UsageError(cmd, fmt.Errorf("--take-back: %q is not a cluster id", *successor))
 			}
 		}
-		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelError)
+		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelWarn)
 		report, err := restore.Adopt(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
 		return (*adoptResult)(report), err
 	})
