@@ -98,6 +98,9 @@ func (m *Manager) Collection() gc.Status { return m.collector.Status() }
 // Collect has what is due deleted at once.
 func (m *Manager) Collect() { m.collector.Wake() }
 
+// CollectWithoutCheckpoint is Collect for a full bucket: see gc.Collector.WaiveCheckpoints.
+func (m *Manager) CollectWithoutCheckpoint() { m.collector.WaiveCheckpoints() }
+
 // manifestCacheBytes is for the manifests of a few thousand partitions that are read, and what of them is sealed.
 const manifestCacheBytes = 64 << 20
 

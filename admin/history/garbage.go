@@ -10,12 +10,24 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// garbageVersion is the first byte of an rpc.Garbage request; the second is 1 to delete now, or 0. The response is a
-// view.Garbage in JSON. The request goes to the controller, which alone deletes objects.
+// garbageVersion is the first byte of an rpc.Garbage request, and the second is 0 or one of the actions below. The
+// response is a view.Garbage in JSON. The request goes to the controller, which alone deletes objects.
 const garbageVersion = 1
+
+const (
+	collectNow               = 1
+	collectWithoutCheckpoint = 2 // release 0.5 takes it for 0
+)
+
+// A request without checkpoints waits up to roundPatience for its round, so that the response shows the effect.
+const (
+	roundPatience = 3 * time.Second
+	roundPoll     = 50 * time.Millisecond
+)
 
 // controllerTimeout limits the wait for the controller.
 const controllerTimeout = 15 * time.Second
@@ -26,7 +38,9 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 	defer cancel()
 	request := []byte{garbageVersion, 0}
 	if r.Method == http.MethodPost {
-		request[1] = 1
+		if request[1] = collectNow; r.URL.Query().Get("without_checkpoint") == "true" {
+			request[1] = collectWithoutCheckpoint
+		}
 	}
 	response, err := t.Nodes.Metadata.Ask(ctx, rpc.Garbage, request)
 	if err == nil {
@@ -40,17 +54,26 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 }
 
 // ownGarbage handles rpc.Garbage while this one is the controller.
-func (t *Tier) ownGarbage(_ context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
+func (t *Tier) ownGarbage(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
 	if len(request) != 2 || request[0] != garbageVersion {
 		return nil, fmt.Errorf("unsupported garbage collection request: %w", kafka.UnsupportedVersion)
 	}
-	if request[1] == 1 {
+	switch begun := time.Now(); request[1] {
+	case collectNow:
 		t.Manager.Collect()
+	case collectWithoutCheckpoint:
+		before := t.Manager.Collection().At
+		t.Manager.CollectWithoutCheckpoint()
+		for t.Manager.Collection().At.Equal(before) && time.Since(begun) < roundPatience {
+			if err := retry.Sleep(ctx, roundPoll); err != nil {
+				return nil, err
+			}
+		}
 	}
 	status := t.Manager.Collection()
 	shown := view.Garbage{
 		Grace: status.Waits.Grace, Checkpoints: status.Waits.Checkpoints, Pins: status.Waits.Pins, Due: status.Waits.Due,
-		At: unixMilli(status.At),
+		At: unixMilli(status.At), WithoutCheckpoint: request[1] == collectWithoutCheckpoint,
 	}
 	if status.Err != nil {
 		shown.Error = status.Err.Error()

@@ -67,7 +67,8 @@ func (t *Tier) Routes() []call.Route {
 		},
 		{
 			Pattern: "POST " + view.PathGarbage, Permission: alter, Handler: call.UntimedJSON(t.garbage),
-			Description: "Deletes the objects that are due, and returns the [Garbage].",
+			Description: "Deletes the objects that are due, and returns the [Garbage]. With `without_checkpoint=true`, " +
+				"expired records and deleted topics do not wait for checkpoints.",
 		},
 	}
 }

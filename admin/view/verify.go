@@ -64,4 +64,6 @@ type Garbage struct {
 	Due         int    `json:"due"`             // ready to be deleted
 	At          int64  `json:"at"`              // time of the controller's last check; 0 if none since it started
 	Error       string `json:"error,omitempty"` // why the last collection failed
+	// Only in the response to a request whose `without_checkpoint` the controller has accepted.
+	WithoutCheckpoint bool `json:"without_checkpoint,omitempty"`
 }

@@ -73,13 +73,15 @@ type Collector struct {
 	metrics metrics
 	wake    chan struct{} // has room for one: there may be something new
 	claimed atomic.Bool   // the claim was found to hold in this round
+	waived  atomic.Uint64 // index of the metadata log at the last WaiveCheckpoints
 
 	// The fields below are Run's alone.
 
 	listed  map[kafka.UUID]bool // lapsed uploads that have been looked for a first time
 	lapseAt int64               // elapsed time of the next LapseReservations
 	term    uint64              // in which the node leads whose metadata this round goes by
-	skipped skipped             // in this round
+	waiver  waiver
+	skipped skipped // in this round
 
 	mu     sync.Mutex // guards the field below
 	status Status
@@ -162,6 +164,7 @@ const minWait = 10 * time.Millisecond
 func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if c.options.Metadata.Image().Controller != c.options.BrokerID {
 		c.setWaits(Waits{}) // a former controller's counts are stale
+		c.waived.Store(0)
 		c.metrics.pending.Set(0)
 		c.metrics.pins.Set(0)
 		return c.options.Interval, nil
@@ -180,6 +183,10 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := c.updateWaiver(ctx, r.settled); err != nil {
+		return 0, err
+	}
+	r.waiver, r.image = c.waiver, c.options.Metadata.Image()
 	next := c.lapseAt
 	for _, collect := range []func(context.Context, rule) (int64, error){
 		c.dropDue, c.collectGarbage, c.collectTopics,

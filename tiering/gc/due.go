@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // never is later than any elapsed time.
@@ -21,6 +22,8 @@ type rule struct {
 	// before is in none of them, so that a restore does not look for it.
 	settled uint64
 	pins    []command.Pin
+	waiver  waiver
+	image   *image.Image
 }
 
 // settledAt is the index that needed checkpoints have reached; 0 if there are not so many.
@@ -98,7 +101,7 @@ func sortOut(garbage []command.Garbage, r rule) workload {
 		switch {
 		case lapsed:
 			work.add(piece, true)
-		case piece.Index > r.settled:
+		case piece.Index > r.settled && !r.waiver.covers(piece, r.image):
 			work.waits.Checkpoints++
 			continue
 		case r.pinned(piece.Partition, from, to):

@@ -69,7 +69,7 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 		case topic.Kept:
 		case at > r.nowMs:
 			nextMs = min(nextMs, at)
-		case topic.Index > r.settled || r.topicPinned(topic.ID):
+		case topic.Index > max(r.settled, r.waiver.index) || r.topicPinned(topic.ID):
 			// a checkpoint or the end of a pin lets it go, not time
 		default:
 			due = append(due, topic)

@@ -167,6 +167,12 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 	}
 	// The start may lie in a sealed part of the manifest, which lists segments that are not part of the log any more.
 	entries, err := p.entries(ctx, tp, to.Items[0])
+	if manifest.IsDamaged(err) { // as when the rest of it has expired too, and was collected without a checkpoint
+		end := to.Items[0].Summary().EndOffset
+		to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, end, err))
+		to.Incomplete = true
+		return p.cut(ctx, tp, to, end)
+	}
 	for _, entry := range entries {
 		if entry.EndOffset <= start {
 			to.Segments, to.Bytes = to.Segments-1, to.Bytes-entry.ObjectBytes

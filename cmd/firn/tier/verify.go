@@ -153,18 +153,31 @@ func garbageCommand() *cobra.Command {
 		Short: "Show objects pending deletion from the bucket, and why",
 		Long: "Show the objects pending deletion, and why. An object is deleted once its removal is committed, two\n" +
 			"later checkpoints are in the bucket, the grace period (firn.tier.gc.grace.ms) has passed, and no\n" +
-			"bulk read pins it.",
+			"bulk read pins it.\n\n" +
+			"A full bucket accepts no checkpoints. --now --without-checkpoint then deletes the records that have\n" +
+			"expired and the topics that were deleted so far, but no replaced object. The grace period, holds, pins\n" +
+			"and undo still apply. Until the next checkpoint, a restore reports those objects as missing.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	server := cli.AddHTTPFlag(cmd)
 	now := cmd.Flags().Bool("now", false, "delete eligible objects now instead of within a minute")
+	waive := cmd.Flags().Bool("without-checkpoint", false,
+		"with --now, free a full bucket: expired records and deleted topics do not wait for checkpoints")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*garbage, error) {
-		ask, found := server.Get, garbage{}
-		if *now {
+		ask, path, found := server.Get, view.PathGarbage, garbage{}
+		switch {
+		case *waive && !*now:
+			return nil, cli.UsageError(cmd, errors.New("--without-checkpoint requires --now"))
+		case *waive:
+			ask, path = server.Post, path+"?without_checkpoint=true"
+		case *now:
 			ask = server.Post
 		}
-		if err := ask(cmd.Context(), view.PathGarbage, &found); err != nil {
+		if err := ask(cmd.Context(), path, &found); err != nil {
 			return nil, err
+		}
+		if *waive && !found.WithoutCheckpoint {
+			return nil, errors.New("this node or the controller does not support --without-checkpoint: upgrade them")
 		}
 		if found.Error != "" {
 			return &found, fmt.Errorf("the last garbage collection failed and will be retried: %s", found.Error)

@@ -1,0 +1,68 @@
+//go:build integration
+
+package repair
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// freeFullBucket fills the bucket, and then frees an expired topic and a deleted one. Topic t stays.
+func (s *site) freeFullBucket() {
+	for topic, setting := range map[string]string{
+		"expired": "firn.undo.ms=0", "deleted": "firn.undo.ms=0", "kept": "firn.remote.delete=false",
+	} {
+		s.Create(topic, 1, "remote.storage.enable=true", setting)
+		s.upload(topic, "x", "y")
+	}
+	s.Bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpPut), Then: objectstore.Refuse()},
+		objectstore.Rule{When: objectstore.On(objectstore.OpPutIfAbsent), Then: objectstore.Refuse()})
+	s.DeleteTopic("deleted")
+	s.DeleteTopic("kept")
+	s.Must(s.Alter("expired", "retention.ms", "1"))
+	time.Sleep(time.Minute)
+	s.Post(view.PathGarbage, "")
+	time.Sleep(time.Second)
+	s.Equal("segments in the full bucket", len(s.objects(".seg")), 8)
+	s.Post(view.PathGarbage+"?without_checkpoint=true", "")
+	s.Equal("segments afterwards", len(s.objects(".seg")), 4)
+}
+
+func TestFullBucketIsFreedAndRestored(t *testing.T) {
+	atSite(t, func(s *site) {
+		s.freeFullBucket()
+		s.Bucket.SetRules()
+		s.upload("t", "c")
+		s.lose()
+		s.Restore(kafka.UUID{})
+		s.Equal("records", s.words("t"), "a b c")
+		testbed.ExpectWords(s.T, s.verify(), `"findings":[]`)
+	})
+}
+
+func TestFullBucketIsRestoredBeforeItsNextCheckpoint(t *testing.T) {
+	atSite(t, func(s *site) {
+		s.freeFullBucket()
+		s.lose()
+		_, err := s.restore(firn.RestoreOptions{})
+		testbed.ExpectWords(s.T, fmt.Sprint(err), "--allow-damaged")
+		report := testbed.Try(s.restore(firn.RestoreOptions{AllowDamaged: true})).OrFail(s.T)
+		missing := map[string]int{}
+		for _, topic := range report.Topics {
+			missing[topic.Name] = len(topic.Partitions[0].Damaged)
+		}
+		s.Equal("missing objects", missing, "map[deleted:2 expired:2 kept:0 t:0]")
+		s.Start()
+		s.Equal("records", s.words("t"), "a b")
+		testbed.Try(s.Admin().DeleteRecords(s.Ctx(), testbed.At("expired", 0, 2))).OrFail(s.T)
+		s.upload("expired", "z")
+		s.Equal("records after the expired ones", s.words("expired"), "z")
+	})
+}
