@@ -175,3 +175,22 @@ func (s *site) words(topic string) string {
 	slices.Sort(words)
 	return strings.Join(words, " ")
 }
+
+func TestCheckpointWithoutALongManifestIsRestored(t *testing.T) {
+	atSite(t, func(s *site) {
+		const segments = 140 // some are in a sealed part of the manifest
+		producer := s.Client()
+		for range segments {
+			s.Must(s.Send(producer, "t", 0, "c"))
+			time.Sleep(3 * time.Second)
+		}
+		producer.Close()
+		s.Equal("sealed parts", len(s.objects(".leaf")), 1)
+		s.lose()
+		s.loseShards(func(s *checkpoint.Shard) bool { return len(s.Partitions) > 0 })
+		s.RestoreWith(firn.RestoreOptions{AllowDamaged: true})
+		s.upload("t", "d")
+		s.Equal("records", s.words("t"), "a b "+strings.Repeat("c ", segments)+"d")
+		s.Equal("sealed parts, with the lost manifest's", len(s.objects(".leaf")), 2)
+	})
+}

@@ -851,6 +851,30 @@ export type SchemaReference = {
   subject: string;
   version: number;
 };
+export const PathScrub = "/api/v1/scrub";
+
+export type Scrub = {
+  brokers: BrokerScrub[];
+};
+
+export type BrokerScrub = {
+  broker: number;
+  error?: string;
+  requested_at: number;
+  running: boolean;
+  bytes: number;
+  checked_bytes: number;
+  failed: number;
+  findings: ScrubFinding[];
+};
+
+export type ScrubFinding = {
+  topic: string;
+  partition: number;
+  base_offset: number;
+  end_offset: number;
+  detail: string;
+};
 export const PathSession = "/api/v1/session";
 export const HeaderConsole = "X-Requested-With";
 
@@ -1260,4 +1284,5 @@ export type Garbage = {
   due: number;
   at: number;
   error?: string;
+  without_checkpoint?: boolean;
 };
