@@ -227,7 +227,7 @@ var imports = []importRow{
 	{
 		packages: "node/upkeep",
 		may: "broker/record broker/replica broker/storage compaction retention metastore/command metastore/image " +
-			"tiering/manifest tiering/merge tiering/rewrite",
+			"tiering/manifest tiering/merge tiering/repair tiering/rewrite",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{

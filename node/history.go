@@ -75,14 +75,14 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Garbage: b.Meta, Logs: b.Logs, Parked: b.Logs, Layers: b.Layers,
 		Checkpointed: h.checkpoints.Await, Claim: h.guard, Disowned: h.disowned,
-		Reign: b.Meta.Reign, Reserved: b.Meta.Reserved,
+		Reign: b.Meta.Reign, Reserved: b.Meta.Reserved, Damaged: b.State.Space(state.SpaceVerify),
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: bucket, Metadata: b.Meta, Manifests: h.tier.Manifests(), Store: b.State.Space(state.SpaceVerify),
-		ScrubInterval: tier.ScrubInterval, ScrubDepth: verify.Depth(tier.ScrubDepth), Checkpoint: h.checkpoints.Verify,
+		ScrubInterval: tier.ScrubInterval, ScrubDepth: verify.Depth(tier.ScrubDepth), Tracker: h.tier.Tracker(), Checkpoint: h.checkpoints.Verify,
 		BytesPerSecond: tier.VerifyBytesPerSecond, Heavy: b.Heavy, Compare: b.Meta.Compare,
 	})
 	if h.unverified || b.Restoring {
@@ -91,7 +91,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,
 		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy, Packer: packer,
-		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b),
+		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b), ReadFailed: h.tier.Tracker().ReadFailed,
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
 		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) }, Checkpointed: h.checkpoints.Await,
 	})

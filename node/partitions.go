@@ -38,6 +38,7 @@ import (
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/repack"
+	"github.com/firnlog/firn/tiering/repair"
 )
 
 // partitions is the third stage of a node: the partitions that this broker has, the coordinators, whose journals are
@@ -60,6 +61,7 @@ type partitions struct {
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
 	repacker     *repack.Repacker
+	repairer     *repair.Repairer
 	eraser       *erase.Eraser
 	schemas      *schemas.Service
 
@@ -110,7 +112,8 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	h.tier.SetOutcomes(h.rewriter.WasCommitted)
 	looked := &upkeep.Partitions{
 		Image: b.Meta.Image, Logs: b.Logs, Replicas: p.replicas, Manifests: h.tier.Manifests(), Rewriter: h.rewriter,
-		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: h.disowned,
+		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: h.disowned, Evictable: h.tier.Tracker().Evictable,
+		DiskShort: diskShort(b), Wake: func(tp kafka.TopicPartition) { p.retention.Wake(tp) },
 	}
 	p.upkeep = looked
 	p.retention = retention.New(retention.Options{
@@ -124,7 +127,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		MaxPartitionSeries: b.Config.Metrics.MaxPartitions,
 	})
 	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
-	p.eraser = newEraser(b, h, p)
+	p.eraser, p.repairer = newEraser(b, h, p), newRepairer(b, h, p)
 	return p
 }
 

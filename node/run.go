@@ -40,6 +40,7 @@ func (n *Node) run() {
 		return p.cleaner.Run(ctx)
 	})
 	parts.Run("scrub", p.scrubber.Run)
+	parts.Run("object repair", func(ctx context.Context) error { p.repairer.Run(ctx); return nil })
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
 	parts.Run("erasures", p.eraser.Run)

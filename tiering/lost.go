@@ -3,7 +3,6 @@ package tiering
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,11 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
-	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
-	"github.com/firnlog/firn/tiering/verify"
 )
 
 // Loss is the lost offsets of a partition.
@@ -54,65 +51,31 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 	return losses
 }
 
-// confirmTimeout ends a confirmation that makes no progress.
-const confirmTimeout = 30 * time.Second
+// Tracker returns the damaged objects that this node knows of.
+func (m *Manager) Tracker() *repair.Tracker { return m.tracker }
 
-// ConfirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to).
+// claimTimeout ends an ownership check that makes no progress.
+const claimTimeout = 30 * time.Second
+
+// ConfirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to) with
+// their sizes, none of them known to be corrupt. It works on any replica, and reports damage to the Tracker.
 func (m *Manager) ConfirmRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
-	ctx, cancel := watchdog.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	if m.options.Claim != nil {
-		if err := m.options.Claim.Check(ctx); err != nil {
-			return err
-		}
-	}
-	tree, err := m.manifests.Get(ctx, id)
-	if err != nil {
-		return err
-	}
-	if tree.End < to {
-		return fmt.Errorf("the remote segments end at offset %d, below %d", tree.End, to)
-	}
-	confirm := func(ctx context.Context, entry command.SegmentEntry) (none struct{}, err error) {
-		key := tree.Key(entry).String()
-		info, err := m.options.Bucket.Stat(ctx, key)
-		if err != nil {
-			return none, fmt.Errorf("look for %s: %w", key, err)
-		}
-		if info.Size != entry.ObjectBytes {
-			return none, fmt.Errorf("%s has %d bytes instead of %d", key, info.Size, entry.ObjectBytes)
-		}
-		watchdog.Progress(ctx)
-		return none, nil
-	}
-	window := limit.Window[command.SegmentEntry]{Items: objectstore.MaxRequests}
-	for _, err := range limit.Ordered(ctx, window, tree.Segments(ctx, max(from, tree.Start), to), confirm) {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return m.confirm(ctx, id, from, to, false)
 }
 
 // VerifyRemote is ConfirmRemote that also downloads the objects and checks all their checksums.
 func (m *Manager) VerifyRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
-	if err := m.ConfirmRemote(ctx, id, from, to); err != nil {
-		return err
-	}
-	ctx, cancel := watchdog.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	tree, err := m.manifests.Get(ctx, id)
-	if err != nil {
-		return err
-	}
-	examiner := verify.NewExaminer(m.options.Bucket, 0, m.options.Heavy)
-	for entry, err := range tree.Segments(ctx, max(from, tree.Start), to) {
-		if err == nil {
-			err = examiner.Examine(ctx, tree.Key(entry), entry, verify.Data)
-		}
-		if err != nil {
+	return m.confirm(ctx, id, from, to, true)
+}
+
+func (m *Manager) confirm(ctx context.Context, id kafka.TopicIDPartition, from, to int64, content bool) error {
+	if m.options.Claim != nil {
+		ctx, cancel := watchdog.WithTimeout(ctx, claimTimeout)
+		defer cancel()
+		if err := m.options.Claim.Check(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	_, err := m.tracker.Confirm(ctx, id, from, to, content)
+	return err
 }

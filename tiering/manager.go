@@ -17,6 +17,8 @@ import (
 	"github.com/firnlog/firn/tiering/fetch"
 	"github.com/firnlog/firn/tiering/gc"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/repair"
+	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
@@ -26,6 +28,7 @@ type Manager struct {
 	manifests *manifest.Manifests
 	uploader  *upload.Uploader
 	reader    *fetch.Reader
+	tracker   *repair.Tracker
 	collector *gc.Collector
 	changed   chan struct{} // has room for one: wanted is not what it was
 	// parkedChanged has room for one: there may be something to do for a parked log. lastRandom is for their retries.
@@ -60,7 +63,11 @@ func New(options Options) *Manager {
 	m.manifests = manifest.New(manifest.Options{
 		Source: options.Metadata, Bucket: options.Reads, ClusterID: options.ClusterID,
 		CacheBytes: min(manifestCacheBytes, cfg.FetchMemoryBytes/2),
-		Registerer: options.Registerer,
+		Registerer: options.Registerer, ReadFailed: func(key segment.Key, err error) { m.tracker.ReadFailed(key, err) },
+	})
+	m.tracker = repair.NewTracker(repair.TrackerOptions{
+		Logger: options.Logger, Bucket: options.Bucket, Metadata: options.Metadata, Manifests: m.manifests,
+		Heavy: options.Heavy, Store: options.Damaged, Disowned: options.Disowned,
 	})
 	m.uploader = upload.New(upload.Options{
 		MaxTopicSeries: options.MaxTopicSeries,
@@ -76,7 +83,7 @@ func New(options Options) *Manager {
 		MaxTopicSeries: options.MaxTopicSeries,
 		Logger:         options.Logger, Registerer: options.Registerer, Bucket: options.Reads,
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
-		Concurrency: cfg.FetchConcurrency, Heavy: options.Heavy,
+		Concurrency: cfg.FetchConcurrency, Heavy: options.Heavy, ReadFailed: m.tracker.ReadFailed,
 		MemoryBytes: cfg.FetchMemoryBytes, KeptBytes: cfg.FetchKeptBytes, ReadAheadBytes: cfg.ReadAheadBytes,
 	})
 	m.collector = gc.New(gc.Options{
@@ -130,6 +137,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	group.Go(func() error { m.supervise(ctx); return nil })
 	group.Go(func() error { m.manifests.Run(ctx); return nil })
 	group.Go(func() error { m.reader.Run(ctx); return nil })
+	group.Go(func() error { m.tracker.Run(ctx); return nil })
 	if m.options.Cache != nil {
 		group.Go(func() error { return m.options.Cache.Run(ctx) })
 		group.Go(func() error { m.sweepCache(ctx); return nil })
@@ -257,6 +265,7 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 	m.assign(img, delta)
 	changed := len(m.touched) > 0
 	m.mu.Unlock()
+	m.tracker.Apply(delta)
 	for _, topic := range delta.TopicsDeleted {
 		m.uploader.ForgetTopic(topic.Name)
 		m.reader.ForgetTopic(topic.Name)

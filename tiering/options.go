@@ -20,13 +20,14 @@ import (
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/pack"
+	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
 // Metadata is the cluster's metadata as the tier needs it; metastore.Store is one.
 type Metadata interface {
-	Image() *image.Image
+	repair.Metadata
 	// Propose has a command applied. Its result is visible in Image and Items once it has returned.
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 	// Items is a partition's tier state, and the top level of its manifest.
@@ -60,6 +61,8 @@ type Options struct {
 	Reign  func() (term uint64, err error)
 	Logs   Logs
 	Parked ParkedLogs // nil: no log of a deleted topic is ever kept
+	// Damaged keeps the list of damaged objects through a restart. It may be nil.
+	Damaged repair.Store
 	// Checkpointed returns once a checkpoint in the bucket knows a topic as it is now: no segment of it becomes part of
 	// the log before. Nil: there are no checkpoints.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error

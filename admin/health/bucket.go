@@ -85,16 +85,7 @@ func (v *Verified) Holds(reports []Report) bool {
 
 func (j *judge) verification() {
 	holds := func(r *Report) bool { return r.Verified.Holds(j.Reports) }
-	s := j.topicsWith(func(r *Report) []Trouble {
-		if len(r.Verified.Bad) == 0 || !holds(r) {
-			return nil
-		}
-		return r.Verified.Bad
-	})
-	j.find("objects_damaged", view.Critical, s,
-		"Verification found "+s.of("object")+" missing or corrupt in the bucket.",
-		"`firn tier verify` lists {it|them}. Restore {it|them} from a backup or from an earlier object version, and verify "+
-			"again.")
+	j.objects()
 	if s, first := j.nodesWith(func(r *Report) bool { return r.Verified.Stray > 0 && holds(r) }); first != nil {
 		s.count = first.Verified.Stray
 		j.find("objects_unknown", view.Notice, s,

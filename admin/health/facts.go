@@ -79,6 +79,8 @@ type Report struct {
 	Search *Search `json:",omitempty"`
 	// Verified is what its last verification of the bucket has found.
 	Verified Verified
+	// Objects are those that it has found missing or corrupt, and that are not repaired yet.
+	Objects []DamagedObjects `json:",omitempty"`
 	// Groups that it coordinates: those that do not read on, and those that do not come out of a rebalance.
 	StuckGroups, Rebalancing []Trouble
 	// StreamsNotReady are the streams groups whose topics do not fit their topology.

@@ -67,6 +67,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
 	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
+	report.Objects = w.damagedObjects()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
 }
@@ -104,7 +105,7 @@ func (w *Watch) verified() health.Verified {
 	progress, img, bad := w.Verifier.Progress(), w.Image(), troubles{}
 	for _, finding := range progress.Findings {
 		if _, exists := img.TopicInfo(finding.Topic); exists && finding.Kind != verify.Unknown &&
-			finding.Kind != verify.Lost {
+			finding.Kind != verify.Lost && !w.Verifier.Resolved(finding) {
 			bad.add(health.Trouble{Name: finding.Topic})
 		}
 	}

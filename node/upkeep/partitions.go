@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -22,6 +23,12 @@ type Partitions struct {
 	ElapsedMs func() int64        // of the metadata
 	// Disowned reports whether the bucket has failed the ownership check, so that it may lack what is uploaded.
 	Disowned func() bool
+	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
+	Evictable func(repair.Eviction) int64
+	// DiskShort reports whether a log directory is about to reject writes.
+	DiskShort func(dir string) bool
+	// Wake has retention run on a partition soon.
+	Wake func(kafka.TopicPartition)
 	// Expire removes the hidden records of a led partition that are due.
 	Expire func(context.Context, kafka.TopicIDPartition) error
 }

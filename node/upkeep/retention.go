@@ -9,11 +9,13 @@ import (
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/retention"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/repair"
 )
 
 // Retained is a partition as retention sees it; nil if this broker has none of that name, or no log
@@ -26,18 +28,13 @@ func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 	if _, err := partition.Log(); err != nil || partition.Attached() {
 		return nil
 	}
-	return &retainedLog{
-		partition: partition, image: p.Image, manifests: p.Manifests, expire: p.Expire, disowned: p.Disowned,
-	}
+	return &retainedLog{partition: partition, all: p}
 }
 
 // retainedLog shows retention a partition: its local log, and its remote part where it has one.
 type retainedLog struct {
 	partition *replica.Partition
-	image     func() *image.Image
-	manifests *manifest.Manifests
-	expire    func(context.Context, kafka.TopicIDPartition) error
-	disowned  func() bool
+	all       *Partitions
 	seen      int64 // the shown start of the tier state on which State was based
 	followed  bool  // State was that of a follower
 }
@@ -54,7 +51,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	// In this order: an undo follows the change of the settings that allows it.
 	r.seen = r.partition.HiddenEnd()
 	cfg := r.partition.Config()
-	spec, known := r.image().PartitionByID(r.partition.ID())
+	spec, known := r.all.Image().PartitionByID(r.partition.ID())
 	if !known {
 		return retention.PartitionState{}, retention.ErrUnknown
 	}
@@ -88,7 +85,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if !cfg.RemoteStorageEnable { // what is remote is about to go, so that no local copy may
 		state.Limits.LocalMs, state.Limits.LocalBytes = retention.Unlimited, retention.Unlimited
 	}
-	tree, err := r.manifests.Get(ctx, r.partition.ID())
+	tree, err := r.all.Manifests.Get(ctx, r.partition.ID())
 	if err != nil {
 		return retention.PartitionState{}, err
 	}
@@ -189,7 +186,7 @@ func (r *retainedLog) Expire(ctx context.Context) error {
 	if r.partition.HiddenEnd() == 0 || r.follows() {
 		return nil
 	}
-	return r.expire(ctx, r.partition.ID())
+	return r.all.Expire(ctx, r.partition.ID())
 }
 
 // Roll implements retention.Log.
@@ -210,17 +207,30 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
 		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
-		if err := log.ApplyRetention(offset, r.uploadedEnd(log)); err != nil {
+		if err := log.ApplyRetention(offset, r.confirmedEnd(log, offset)); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
 		}
 		return nil
 	})
 }
 
+// confirmedEnd returns how far towards an offset local segments may be deleted because the bucket has their records.
+// Retention runs again when more are confirmed, so that it never acts on settings from before a slow request.
+func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64) int64 {
+	from, to := log.LocalLogStartOffset(), min(offset, r.uploadedEnd(log))
+	if from >= to || breakage.RetentionTrustsUpload {
+		return to
+	}
+	return r.all.Evictable(repair.Eviction{
+		Partition: r.partition.ID(), Range: repair.Range{BaseOffset: from, EndOffset: to},
+		DiskShort: r.all.DiskShort(log.Dir()), Retry: func() { r.all.Wake(r.partition.TopicPartition()) },
+	})
+}
+
 // uploadedEnd returns the offset below which the local segments are known to be copies of remote ones, or 0.
 func (r *retainedLog) uploadedEnd(log *storage.Log) int64 {
-	spec, known := r.image().PartitionByID(r.partition.ID())
-	if !known || spec.Tier == nil || r.disowned() {
+	spec, known := r.all.Image().PartitionByID(r.partition.ID())
+	if !known || spec.Tier == nil || r.all.Disowned() {
 		return 0
 	}
 	// A replica that has missed an election may have other records. If it is elected next, only they show that.

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/repair"
 )
 
 // brokerRole deletes the broker's local copies, and confirms that.
@@ -123,7 +124,7 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 			worst = worse(worst, waitingFor("partition %d to truncate the records that contradict the bucket", partition))
 			continue
 		}
-		uploadTo, err := dropCovered(log, spec.Tier, e.Partitions[partition])
+		uploadTo, err := b.dropCovered(log, spec.Tier, e)
 		if uploadTo > 0 && spec.Leader != kafka.NoBroker {
 			request := requests[spec.Leader]
 			request.Topic, request.Seal = e.TopicID, append(request.Seal, position{partition, uploadTo})
@@ -149,8 +150,11 @@ func mustTruncateFirst(log *storage.Log, p *image.Partition, own kafka.BrokerID)
 }
 
 // dropCovered deletes the segments of one log. If it waits for an upload, it returns up to which offset.
-func dropCovered(log *storage.Log, tier *image.TierState, covered image.ErasedPartition) (uploadTo int64, err error) {
-	end := coveredEnd(log, covered)
+func (b *brokerRole) dropCovered(log *storage.Log, tier *image.TierState, e *image.Erasure) (
+	uploadTo int64, err error,
+) {
+	partition := log.TopicPartition().Partition
+	end := coveredEnd(log, e.Partitions[partition])
 	if !hasSegmentBelow(log, end) {
 		return 0, nil
 	}
@@ -163,7 +167,16 @@ func dropCovered(log *storage.Log, tier *image.TierState, covered image.ErasedPa
 		return 0, waitingFor("the replica to catch up")
 	}
 	bound, committed := segments[first].BaseOffset, log.HighWatermark()
-	switch _, err := log.MoveLocalStart(min(bound, tier.End, committed), "erasure"); {
+	uploaded := repair.Range{BaseOffset: log.LocalLogStartOffset(), EndOffset: min(bound, tier.End, committed)}
+	if e.Stage == image.ErasureDropping { // later, no repair may use these segments
+		confirmed := b.options.Evictable(repair.Eviction{
+			Partition: partitionOf(e, partition), Range: uploaded, Retry: func() {},
+		})
+		if confirmed < uploaded.EndOffset {
+			return 0, waitingFor("the check or repair of the remote segment at offset %d", confirmed)
+		}
+	}
+	switch _, err := log.MoveLocalStart(uploaded.EndOffset, "erasure"); {
 	case err != nil || !hasSegmentBelow(log, end):
 		return 0, err
 	case committed < bound:

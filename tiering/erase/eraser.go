@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/tiering/gc"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -60,6 +61,8 @@ type Options struct {
 	Bucket   objectstore.Bucket
 	Tier     Tier
 	Rewriter *rewrite.Rewriter
+	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
+	Evictable func(repair.Eviction) int64
 	// Owns fails unless all nodes use this bucket, and no restored cluster has taken it over.
 	Owns func(ctx context.Context) error
 	// Checkpoint has the controller write a checkpoint now, if one is due.

@@ -97,6 +97,9 @@ func (c *chunks) fetch(next *chunk, from *source, f *flow) {
 	c.settle(next, f)
 	if next.err != nil {
 		keep.Cancel()
+		if key, err := segment.ParseKey(from.key); err == nil && c.reader.options.ReadFailed != nil {
+			c.reader.options.ReadFailed(key, next.err)
+		}
 	}
 	written := next.err == nil && keep.Fill(next.data, next.origin)
 	c.mu.Lock()

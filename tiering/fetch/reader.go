@@ -42,6 +42,8 @@ type Options struct {
 	Cache *cache.Cache
 	// Heavy paces what is checked, copied and read from the disk. It may be nil.
 	Heavy *heavy.Budget
+	// ReadFailed is told of an object whose download has failed. It may be nil.
+	ReadFailed func(segment.Key, error)
 
 	Concurrency    int   // requests to the bucket at a time; 0 leaves that to the store's scheduler
 	MemoryBytes    int64 // chunks and tails that are kept or on their way

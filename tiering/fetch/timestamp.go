@@ -15,31 +15,47 @@ import (
 
 // OffsetForTimestamp finds the first remote record at or after the log start whose timestamp is at or after the given
 // one. It reads at most one tail and one part of the data, or two if the log start lies inside a segment; that there is
-// no such record the manifest alone tells (TI-07).
+// no such record the manifest alone tells (TI-07). If that record may be lost, it returns the first lost offset.
 func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 	found storage.TimestampOffset, ok bool, err error,
 ) {
 	err = r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
-		from := tree.ShownStart
-		for {
-			entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
-			if !may || err != nil {
-				return err
-			}
-			if found, ok = r.timestampOnDisk(tp, entry, timestamp, from); ok {
-				return nil
-			}
-			found, ok, err = r.timestampIn(ctx, segmentOf(tree, entry), timestamp, from)
-			if ok || err != nil {
-				return err
-			}
-			from = entry.EndOffset
+		if found, ok, err = r.search(ctx, tp, tree, timestamp, tree.ShownStart); err != nil {
+			return err
 		}
+		result := tree.End
+		if ok {
+			result = found.Offset
+		}
+		offset, isLost, err := r.lostBefore(ctx, tp, tree, timestamp, result)
+		if isLost {
+			found, ok = storage.TimestampOffset{Offset: offset, Timestamp: timestamp, Epoch: r.localEpoch(tp, offset)}, true
+		}
+		return err
 	})
 	if err != nil {
 		return storage.TimestampOffset{}, false, err
 	}
 	return found, ok, nil
+}
+
+// search finds the first intact record from an offset on whose timestamp is at or after the given one.
+func (r *Reader) search(ctx context.Context, tp kafka.TopicIDPartition, tree *manifest.Tree, timestamp, from int64) (
+	storage.TimestampOffset, bool, error,
+) {
+	for {
+		entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
+		if !may || err != nil {
+			return storage.TimestampOffset{}, false, err
+		}
+		if found, ok := r.timestampOnDisk(tp, entry, timestamp, from); ok {
+			return found, true, nil
+		}
+		if found, ok, err := r.timestampIn(ctx, segmentOf(tree, entry), timestamp, from); ok || err != nil {
+			return found, ok, err
+		}
+		from = entry.EndOffset
+	}
 }
 
 // timestampOnDisk searches a segment in the local log, if that still has it. The bucket decides whatever it does not
@@ -100,7 +116,7 @@ func (r *Reader) timestampIn(ctx context.Context, entry remoteSegment, timestamp
 		return found, false, err
 	}
 	from = max(from, o.tail.BaseOffset)
-	for position := o.tail.PositionForTimestamp(timestamp); position < o.tail.DataBytes; {
+	for position := max(o.tail.PositionForTimestamp(timestamp), o.tail.Position(from)); position < o.tail.DataBytes; {
 		at, err := o.header(ctx, position)
 		if err != nil {
 			return found, false, err

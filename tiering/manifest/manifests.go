@@ -35,6 +35,8 @@ type Options struct {
 	ClusterID  kafka.UUID // of the cluster whose manifests they are
 	CacheBytes int64      // memory for trees and sealed objects
 	Registerer prometheus.Registerer
+	// ReadFailed is told of a manifest object that could not be loaded. It may be nil.
+	ReadFailed func(segment.Key, error)
 }
 
 // Manifests makes trees. Its methods may be called concurrently.
@@ -264,6 +266,8 @@ func (m *Manifests) fetch(ctx context.Context, under *loading, key segment.Key, 
 	under.items, under.err = m.read(ctx, key, reference)
 	if under.err == nil {
 		m.keep(&kept{key: key.UploadID, bytes: treeBytes + itemBytes*int64(len(under.items)), items: under.items})
+	} else if m.options.ReadFailed != nil {
+		m.options.ReadFailed(key, under.err)
 	}
 	m.mu.Lock()
 	delete(m.loading, key.UploadID)

@@ -71,6 +71,31 @@ func (t *Tree) Find(ctx context.Context, offset int64) (entry command.SegmentEnt
 	}
 }
 
+// Lookup returns the item of an object, or nil if that is not part of the log. It does not read the object.
+func (t *Tree) Lookup(ctx context.Context, key segment.Key) (command.Item, error) {
+	offset := max(key.BaseOffset, t.Start)
+	if offset >= key.EndOffset {
+		return nil, nil
+	}
+	for item, err := range t.Walk(ctx, offset, offset+1) {
+		if err != nil {
+			return nil, err
+		}
+		if listed := t.Key(item); listed == key {
+			return item, nil
+		} else if listed.Kind <= key.Kind {
+			break
+		}
+	}
+	return nil, nil
+}
+
+// Check reads a manifest object from the bucket, even if it is in memory.
+func (t *Tree) Check(ctx context.Context, reference command.Reference) error {
+	_, err := t.manifests.read(ctx, t.Key(reference), reference)
+	return err
+}
+
 // Segments yields the segments that reach into [from, to), in order. An error ends it.
 func (t *Tree) Segments(ctx context.Context, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return func(yield func(command.SegmentEntry, error) bool) {

@@ -118,6 +118,11 @@ func (c *checker) adopt(ctx context.Context, v *verdict, writer string, now time
 	return err
 }
 
+// AdoptedAt returns when the cluster last gave up the objects that the store lacks, in Unix milliseconds, or 0.
+func (g *Guard) AdoptedAt(ctx context.Context) (int64, error) {
+	return readAdoptedAt(ctx, g.options.Bucket, g.checker.cluster)
+}
+
 // giveUp carries out an adoption. It removes what a restore would prefer to this cluster's next checkpoint, and marks
 // the segments with which a restore would continue its logs. Every step can be repeated.
 func (c *checker) giveUp(ctx context.Context, v *verdict, now time.Time) error {

@@ -28,7 +28,7 @@ type Notes interface {
 	Set(key, value []byte) error
 }
 
-// Options are the dependencies of a Guard. All are required.
+// Options are the dependencies of a Guard. All but Doubted are required.
 type Options struct {
 	Logger *slog.Logger
 	// Writer names this node in the bucket, so that a clone can say who has won.
@@ -50,6 +50,9 @@ type Options struct {
 	Replaced func() bool
 	// Lost is called when the check starts to wait for a new checkpoint. It must not block.
 	Lost func()
+	// Doubted is called before Lost: the store is adopted or has lost a checkpoint, so it may lack other objects too. It
+	// may be nil.
+	Doubted func()
 	// Passed is called when the bucket passes the check for the first time, or again after it has not.
 	Passed func() error
 	// Interval is the checkpoint interval. A result is valid that long, but at most maxValidity.
@@ -273,10 +276,13 @@ func (g *Guard) announce(v *verdict) {
 		return
 	case !v.adopted:
 		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
-			"one; unless the store is new, check it with `firn tier verify`", "checkpoint", v.newest().ID.Hex())
+			"one, and the bucket is verified", "checkpoint", v.newest().ID.Hex())
 	case !v.newest().ID.IsZero(): // otherwise it is a restore that was repeated
-		g.options.Logger.Warn("adopting the object store as an operator has requested; `firn tier verify` lists the " +
-			"remote segments that it lacks")
+		g.options.Logger.Warn("adopting the object store as an operator has requested; the remote segments that it " +
+			"lacks are uploaded again if a replica has them")
+	}
+	if g.options.Doubted != nil && !v.newest().ID.IsZero() {
+		g.options.Doubted()
 	}
 	g.options.Lost()
 }

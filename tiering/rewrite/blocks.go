@@ -69,7 +69,10 @@ func (r *Rewriter) blocks(ctx context.Context, objects iter.Seq2[Stored, error],
 	window := limit.Window[part]{
 		Items: objectstore.MaxRequests, Bytes: how.aheadBytes, Size: func(p part) int64 { return p.size },
 	}
-	read := func(ctx context.Context, p part) (block, error) { return r.readPart(ctx, p, how.rate) }
+	read := func(ctx context.Context, p part) (block, error) {
+		b, err := r.readPart(ctx, p, how.rate)
+		return b, r.noteRead(p.object.Key, err)
+	}
 	return func(yield func(block, error) bool) {
 		for b, err := range limit.Ordered(ctx, window, r.parts(ctx, objects, how.position), read) {
 			if !yield(b, err) {
@@ -144,7 +147,8 @@ func (r *Rewriter) readPart(ctx context.Context, p part, rate *limit.Bytes) (b b
 func (r *Rewriter) readTail(ctx context.Context, o Stored) (*segment.Tail, error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return segment.ReadTail(ctx, r.options.Bucket, o.Key.String(), o.Bytes, o.Entry.TailBytes)
+	tail, err := segment.ReadTail(ctx, r.options.Bucket, o.Key.String(), o.Bytes, o.Entry.TailBytes)
+	return tail, r.noteRead(o.Key, err)
 }
 
 // tails reads the tails of objects with concurrent requests, and yields them in order. For an object that is not

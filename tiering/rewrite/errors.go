@@ -47,6 +47,14 @@ func (l *Log) confirmMissing(err error) error {
 	return err
 }
 
+// noteRead reports the error of a download, if there is one, and returns it.
+func (r *Rewriter) noteRead(key segment.Key, err error) error {
+	if err != nil && r.options.ReadFailed != nil {
+		r.options.ReadFailed(key, err)
+	}
+	return err
+}
+
 // passingError is what may be over the next time.
 type passingError struct{ err error }
 

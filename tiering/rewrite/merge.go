@@ -98,7 +98,7 @@ func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) (block,
 	key := l.key(entry)
 	batches, tail, err := l.codec.ReadWhole(ctx, l.options.Bucket, key, entry, make([]byte, entry.UnpackedBytes()))
 	if err != nil {
-		return block{}, fmt.Errorf("read %s: %w", key, err)
+		return block{}, fmt.Errorf("read %s: %w", key, l.noteRead(l.keyOf(entry), err))
 	}
 	return block{tail: tail, data: batches, last: true}, nil
 }

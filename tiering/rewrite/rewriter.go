@@ -53,6 +53,8 @@ type Options struct {
 	LeaveBytes  int64
 	Deadline    time.Duration // for which an upload may make no progress, or not be renewed
 	Reservation time.Duration // of an upload id; longer than Deadline
+	// ReadFailed is told of an object whose download has failed. It may be nil.
+	ReadFailed func(segment.Key, error)
 	// Shared reports whether the other nodes see the same bucket. If it is nil, they do.
 	Shared func() bool
 	// Checkpointed returns once objects of a topic may become part of its logs. It may be nil.
@@ -238,7 +240,7 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 }
 
 func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64) (s *Sink, err error) {
-	s = &Sink{log: l, firstBase: firstBase, endBase: endBase, indexBase: firstBase}
+	s = &Sink{log: l, firstBase: firstBase, endBase: endBase, indexBase: firstBase, leaveBytes: l.options.LeaveBytes}
 	at := firstBase
 	for _, entry := range segments {
 		if entry.BaseOffset == at && entry.EndOffset <= endBase {

@@ -29,6 +29,7 @@ type Sink struct {
 	path               string
 	file               vfs.File
 	size               int64
+	leaveBytes         int64 // must stay free on the disk
 	aborted            []segment.AbortedTransaction
 	index              segment.Indexes
 	indexBase          int64                     // the offsets in index are relative to it
@@ -62,8 +63,8 @@ func (s *Sink) Append(batches []byte) error {
 func (s *Sink) write(batches []byte) error {
 	options := &s.log.options
 	space, err := options.FS.Space(options.Dir)
-	if err == nil && space.FreeBytes < options.LeaveBytes+int64(len(batches)) {
-		return fmt.Errorf("compact %s-%d: %w", s.log.topic.Name, s.log.tp.Partition, storage.ErrNoSpace)
+	if err == nil && space.FreeBytes < s.leaveBytes+int64(len(batches)) {
+		return fmt.Errorf("write a temporary segment of %s-%d: %w", s.log.topic.Name, s.log.tp.Partition, storage.ErrNoSpace)
 	}
 	n, err := s.file.WriteAt(batches, s.size)
 	if err == nil && n < len(batches) {
@@ -115,24 +116,18 @@ func (s *Sink) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reserving, cancel := context.WithTimeout(ctx, min(l.options.Deadline, requestTimeout))
-	ids, err := l.reserve(reserving, 1, s.firstBase)
-	cancel()
+	checking, stop := context.WithCancel(ctx)
+	leased, held, id, err := l.lease(ctx, s.firstBase, func(image.TierState) error { return s.guardErasure(checking) })
 	if err != nil {
+		stop()
 		return err
 	}
-	checking, stop := context.WithCancel(ctx)
-	leased, held := lease.Keep(ctx, lease.Options{
-		Metadata: l.options.Metadata, Partition: l.tp, LeaderEpoch: l.epoch, UploadID: ids[0],
-		Deadline: l.options.Deadline, Reservation: l.options.Reservation,
-		Wanted: func(image.TierState) error { return s.guardErasure(checking) },
-	})
 	defer held.Release()
 	defer stop() // Release waits for a check
 	if err := s.guardErasure(leased); err != nil {
 		return held.Explain(err)
 	}
-	entry, err := s.put(leased, ids[0], last)
+	entry, err := s.put(leased, id, last)
 	if err != nil {
 		return held.Explain(err)
 	}
@@ -140,9 +135,26 @@ func (s *Sink) upload(ctx context.Context) error {
 	if err := l.awaitTurn(ctx); err != nil {
 		return err
 	}
-	ctx, cancel = context.WithTimeout(ctx, l.options.Deadline) // the ids of the manifest objects are not renewed
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline) // the ids of the manifest objects are not renewed
 	defer cancel()
-	return l.swap(ctx, s, entry)
+	return l.swap(ctx, plan{log: l, sink: s, added: []command.Item{entry}, consumed: []kafka.UUID{id}})
+}
+
+// lease reserves the upload id of an object that starts at an offset, and keeps it reserved. wanted may be nil.
+func (l *Log) lease(ctx context.Context, base int64, wanted func(image.TierState) error) (
+	context.Context, *lease.Lease, kafka.UUID, error,
+) {
+	reserving, cancel := context.WithTimeout(ctx, min(l.options.Deadline, requestTimeout))
+	defer cancel()
+	ids, err := l.reserve(reserving, 1, base)
+	if err != nil {
+		return nil, nil, kafka.UUID{}, err
+	}
+	leased, held := lease.Keep(ctx, lease.Options{
+		Metadata: l.options.Metadata, Partition: l.tp, LeaderEpoch: l.epoch, UploadID: ids[0],
+		Deadline: l.options.Deadline, Reservation: l.options.Reservation, Wanted: wanted,
+	})
+	return leased, held, ids[0], nil
 }
 
 // lastTail returns the tail of the last old segment.

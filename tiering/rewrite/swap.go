@@ -31,8 +31,9 @@ func (l *Log) reserve(ctx context.Context, count int, from int64) ([]kafka.UUID,
 	return ids, err
 }
 
-// swap has a new segment take the place of the old ones. An outcome that is not known is looked up.
-func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) error {
+// swap has the new items of a plan take the place of the old ones. An outcome that is not known is looked up.
+func (l *Log) swap(ctx context.Context, planned plan) error {
+	s := planned.sink
 	for attempt := 1; ; attempt++ {
 		tier, items, err := l.options.Metadata.Items(l.tp)
 		if err != nil {
@@ -41,7 +42,8 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		if tier == nil { // the topic was deleted, and the image does not show that yet
 			return storage.ErrSegmentsChanged
 		}
-		p := &plan{log: l, sink: s, entry: entry, consumed: []kafka.UUID{entry.UploadID}}
+		p := planned
+		p.consumed, p.discarded = slices.Clone(p.consumed), slices.Clone(p.discarded)
 		cmd, err := p.command(ctx, items, tier.Start)
 		if err != nil {
 			return err
@@ -61,7 +63,7 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 		if err == nil {
 			return nil
 		}
-		if done, lookErr := l.isPlaced(ctx, entry); done || lookErr != nil {
+		if done, lookErr := l.isPlaced(ctx, p.added[0]); done || lookErr != nil {
 			return errors.Join(lookErr)
 		}
 		if s.compacts && errors.Is(err, kafka.PolicyViolation) { // a legal hold has begun
@@ -73,22 +75,22 @@ func (l *Log) swap(ctx context.Context, s *Sink, entry command.SegmentEntry) err
 	}
 }
 
-// isPlaced reports whether the manifest has a segment.
-func (l *Log) isPlaced(ctx context.Context, entry command.SegmentEntry) (bool, error) {
+// isPlaced reports whether the manifest has an item.
+func (l *Log) isPlaced(ctx context.Context, item command.Item) (bool, error) {
 	l.options.Manifests.Forget(l.tp)
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
 	if err != nil {
 		return false, err
 	}
-	found, ok, err := tree.Find(ctx, entry.BaseOffset)
-	return ok && found.UploadID == entry.UploadID, err
+	found, err := tree.Lookup(ctx, l.keyOf(item))
+	return found != nil, err
 }
 
 // plan is how the manifest changes when a segment takes the place of others.
 type plan struct {
 	log       *Log
 	sink      *Sink
-	entry     command.SegmentEntry
+	added     []command.Item
 	placed    bool
 	replaced  int // how many of the old segments were found
 	consumed  []kafka.UUID
@@ -136,16 +138,16 @@ func (p *plan) rebuild(ctx context.Context, items []command.Item, top bool) (reb
 			p.discard(item)
 		}
 		reference, sealed := item.(command.Reference)
-		if !sealed {
-			if !slices.ContainsFunc(p.sink.old, func(old command.SegmentEntry) bool { return old.UploadID == s.UploadID }) {
-				return nil, storage.ErrSegmentsChanged
-			}
+		if slices.ContainsFunc(p.sink.old, func(old command.SegmentEntry) bool { return old.UploadID == s.UploadID }) {
 			p.replaced++
 			if !p.placed {
 				p.placed = true
-				rebuilt = append(rebuilt, p.entry)
+				rebuilt = append(rebuilt, p.added...)
 			}
 			continue
+		}
+		if !sealed {
+			return nil, storage.ErrSegmentsChanged
 		}
 		inner, err := p.log.openSealed(ctx, reference)
 		if err == nil {

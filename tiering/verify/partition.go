@@ -256,7 +256,7 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 	if still, err := p.stillListed(ctx, key); !still || err != nil {
 		return nil, err
 	}
-	return p.finding(Missing, item, name, "it is listed in the manifest but missing from the bucket"), nil
+	return p.finding(Missing, item, name, missingDetail), nil
 }
 
 // confirmUnreadable reports a manifest object that cannot be read. If it has been replaced and deleted since the window
@@ -383,6 +383,7 @@ func (p *partition) report(findings ...Finding) {
 		return
 	}
 	for _, finding := range findings {
+		p.suspect(finding)
 		p.publish(finding)
 	}
 }

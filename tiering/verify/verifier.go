@@ -48,6 +48,7 @@ type Options struct {
 	Metadata   Metadata
 	Manifests  *manifest.Manifests
 	Store      Store
+	Tracker    Tracker // may be nil
 	// Compare compares the metadata of the nodes. It returns nil if there is nothing to compare, and may be nil.
 	Compare func(context.Context) (*command.Comparison, error)
 	Heavy   *heavy.Budget // paces decompression; it may be nil
@@ -112,7 +113,9 @@ const maxFindings = 1000
 // Progress is how far a verification is. It is kept in the state database.
 type Progress struct {
 	Request
-	Scrub      bool // nobody has asked for it: it is done once in a while
+	Scrub bool // nobody has asked for it: it is done once in a while
+	// Scheduled says that a scrub from Schedule follows this verification.
+	Scheduled  bool `json:",omitempty"`
 	Initial    bool `json:",omitempty"` // a scrub from Schedule
 	Running    bool
 	Partitions int // to verify
@@ -143,10 +146,11 @@ var ErrBusy = errors.New("a verification is already in progress: see `firn tier 
 // Verifier verifies the bucket. Its methods may be called concurrently.
 type Verifier struct {
 	*Examiner
-	options Options
-	metrics metrics
-	garbage *limit.Gate   // for one copy of the list of garbage
-	wake    chan struct{} // has room for one: there may be something new to do
+	options   Options
+	metrics   metrics
+	garbage   *limit.Gate           // for one copy of the list of garbage
+	wake      chan struct{}         // has room for one: there may be something new to do
+	requested func(context.Context) // may be nil
 
 	mu       sync.Mutex // guards the fields below
 	progress Progress
@@ -164,20 +168,31 @@ func New(options Options) *Verifier {
 	}
 	v.onRead = v.read
 	v.load()
+	for _, finding := range v.progress.Findings {
+		v.suspect(finding)
+	}
 	return v
 }
 
-// Schedule starts a scrub of a store that this node has not used before, unless a requested verification is at work.
+// Schedule starts a scrub of a store that this node has not used before, after any requested verification.
 // It outlasts a restart, and runs whether or not the node is the controller. It looks only for the objects that the
 // manifests name: a restore leaves unknown ones behind, and other nodes may not have joined yet.
 func (v *Verifier) Schedule() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.stop == nil || v.progress.Scrub {
-		v.begin(Progress{Request: Request{Depth: Listing}, Scrub: true, Initial: true})
-		v.save()
+	if v.progress.Scheduled = true; !v.progress.Running || v.progress.Scrub {
+		v.beginScheduled()
 	}
+	v.save()
 }
+
+// beginScheduled needs mu.
+func (v *Verifier) beginScheduled() {
+	v.begin(Progress{Request: Request{Depth: Listing}, Scrub: true, Initial: true})
+}
+
+// resultTime is how long the result of a requested verification stays visible before a scheduled one replaces it.
+const resultTime = time.Minute
 
 // Start begins a verification. It takes the place of a scrub that is under way, and not of one that was asked for.
 func (v *Verifier) Start(request Request) error {
@@ -195,7 +210,8 @@ func (v *Verifier) Start(request Request) error {
 	if v.progress.Running && !v.progress.Scrub {
 		return ErrBusy
 	}
-	v.begin(Progress{Request: request})
+	scheduled := v.progress.Scheduled || v.progress.Running && v.progress.Initial
+	v.begin(Progress{Request: request, Scheduled: scheduled && len(request.Topics) > 0})
 	return nil
 }
 
@@ -266,6 +282,13 @@ func (v *Verifier) Run(ctx context.Context) {
 func (v *Verifier) step(ctx context.Context) time.Duration {
 	isController := v.options.Metadata.Image().Controller == v.options.BrokerID
 	v.mu.Lock()
+	if v.progress.Scheduled && !v.progress.Running {
+		if wait := time.Until(time.UnixMilli(v.progress.EndedAt).Add(resultTime)); wait > 0 {
+			v.mu.Unlock()
+			return wait
+		}
+		v.beginScheduled()
+	}
 	if !isController && (!v.progress.Running || v.progress.Scrub && !v.progress.Initial) {
 		v.mu.Unlock()
 		return retryAfter
@@ -281,6 +304,9 @@ func (v *Verifier) step(ctx context.Context) time.Duration {
 	v.stop = stop
 	v.mu.Unlock()
 	defer stop()
+	if v.requested != nil && !v.Progress().Scrub {
+		v.requested(running)
+	}
 	err := v.verify(running)
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/repair"
+)
+
+func newRepairer(b *base.Base, h *history, p *partitions) *repair.Repairer {
+	repairer := repair.New(repair.Options{
+		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Tracker: h.tier.Tracker(),
+		Rewriter: h.rewriter, Cleaner: p.cleaner, Brokers: p.questions, AdoptedAt: h.guard.AdoptedAt,
+		Log: func(id kafka.TopicIDPartition) (*storage.Log, error) {
+			partition, err := p.replicas.PartitionByID(id)
+			if err != nil {
+				return nil, err
+			}
+			return partition.Log()
+		},
+		Repaired: p.retention.Wake,
+	})
+	h.verifier.OnRequest(repairer.Recheck)
+	return repairer
+}
+
+// diskShort returns a function that reports whether a log directory is about to reject writes.
+func diskShort(b *base.Base) func(dir string) bool {
+	return func(dir string) bool {
+		space, err := b.FS.Space(dir)
+		return err == nil && space.FreeBytes < max(2*b.Config.Log.ReserveBytes, space.TotalBytes/10)
+	}
+}

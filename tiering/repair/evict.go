@@ -1,0 +1,129 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Eviction is a replica's intention to delete the local segments of uploaded records.
+type Eviction struct {
+	Partition kafka.TopicIDPartition
+	Range
+	// DiskShort says that the deletion cannot wait for a store that fails.
+	DiskShort bool
+	// Retry is called when Evictable may return more. It must not block.
+	Retry func()
+}
+
+// confirmationLife is how long the store's response, or its failure, counts.
+const confirmationLife = time.Minute
+
+// confirmation is the check of an eviction's objects.
+type confirmation struct {
+	Eviction
+	at  time.Time // when it ended; zero until then
+	end int64     // of the intact objects
+	err error
+}
+
+func (c *confirmation) storeFailed() bool { return c.err != nil && !isDamage(c.err) }
+
+type evictions struct {
+	queue *queue
+
+	mu    sync.Mutex // guards the fields below
+	known map[kafka.TopicIDPartition]*confirmation
+	// outageAt is when the last confirmation ended, if it did not reach the store. Otherwise it is zero.
+	outageAt time.Time
+}
+
+// Evictable returns the offset below which the segments of an eviction may be deleted now. It never waits: it has their
+// objects confirmed in the background, and the caller then decides again. Known damage keeps a segment even on a short
+// disk.
+func (t *Tracker) Evictable(wanted Eviction) (end int64) {
+	id, e := wanted.Partition, &t.evictions
+	wanted.EndOffset = t.unsuspectedEnd(id, wanted.BaseOffset, wanted.EndOffset)
+	if end = wanted.BaseOffset; end >= wanted.EndOffset {
+		return wanted.EndOffset
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c := e.known[id]
+	if c != nil && time.Since(c.at) < confirmationLife && c.BaseOffset <= wanted.BaseOffset {
+		delete(e.known, id)
+		if end = min(max(end, c.end), wanted.EndOffset); wanted.DiskShort && c.storeFailed() {
+			return wanted.EndOffset
+		}
+		if c.err != nil || end == wanted.EndOffset {
+			return end
+		}
+	}
+	if c == nil || !c.at.IsZero() {
+		e.known[id] = &confirmation{Eviction: wanted}
+		e.queue.add(id, 0)
+	}
+	if wanted.DiskShort && time.Since(e.outageAt) < confirmationLife { // each partition need not wait for a timeout
+		return wanted.EndOffset
+	}
+	return end
+}
+
+// confirmEviction runs the confirmation of a partition, or drops its result if nobody has used it.
+func (t *Tracker) confirmEviction(ctx context.Context, id kafka.TopicIDPartition) {
+	e := &t.evictions
+	c := e.pending(id)
+	if c == nil {
+		return
+	}
+	end, err := t.Confirm(ctx, id, c.BaseOffset, c.EndOffset, false)
+	if ctx.Err() != nil {
+		return
+	}
+	for _, wake := range e.finish(c, end, err) {
+		wake()
+	}
+	e.queue.add(id, confirmationLife)
+	if !c.storeFailed() {
+		return
+	}
+	if allowed, _ := t.warnings.Allow(); allowed {
+		t.options.Logger.Warn("failed to confirm remote segments; their local copies are deleted only if the disk is short",
+			"partition", id.String(), "disk_short", c.DiskShort, "err", err)
+	}
+}
+
+func (e *evictions) pending(id kafka.TopicIDPartition) *confirmation {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c := e.known[id]; c != nil && c.at.IsZero() {
+		return c
+	}
+	delete(e.known, id)
+	return nil
+}
+
+// finish records a result, and returns the Retry functions to call.
+func (e *evictions) finish(c *confirmation, end int64, err error) []func() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c.at, c.end, c.err = time.Now(), end, err
+	wake := []func(){c.Retry}
+	if !errors.Is(err, objectstore.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) {
+		e.outageAt = time.Time{}
+		return wake
+	}
+	if time.Since(e.outageAt) >= confirmationLife {
+		for _, other := range e.known {
+			if other.DiskShort && other.at.IsZero() {
+				wake = append(wake, other.Retry)
+			}
+		}
+	}
+	e.outageAt = c.at
+	return wake
+}

@@ -1,0 +1,275 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/rewrite"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Cleaner is the broker's log cleaner.
+type Cleaner interface {
+	Cleans(tp kafka.TopicPartition) bool
+	Compact(tp kafka.TopicPartition) error
+	SetAside() map[kafka.TopicPartition]error
+}
+
+// Options are the dependencies of a Repairer. All are required.
+type Options struct {
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+	BrokerID   kafka.BrokerID
+	Metadata   Metadata
+	Tracker    *Tracker
+	Rewriter   *rewrite.Rewriter
+	Cleaner    Cleaner
+	Brokers    rpc.Brokers
+	// Log returns the log of this broker's replica.
+	Log func(kafka.TopicIDPartition) (*storage.Log, error)
+	// AdoptedAt returns when an operator last gave up the objects that the store lacks, in Unix milliseconds, or 0.
+	AdoptedAt func(context.Context) (int64, error)
+	// Repaired is called after objects of a partition were replaced. It must not block.
+	Repaired func(kafka.TopicPartition)
+}
+
+// Repairer reports damaged objects to their replicas, and replaces those of the partitions that the broker leads.
+type Repairer struct {
+	options  Options
+	tracker  *Tracker
+	repaired prometheus.Counter
+}
+
+// New returns a Repairer, and registers its RPCs.
+func New(options Options) *Repairer {
+	r := &Repairer{options: options, tracker: options.Tracker, repaired: prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "firn_tier_repaired_objects_total", Help: "Missing or corrupt objects that this broker has replaced.",
+	})}
+	options.Registerer.MustRegister(r.repaired)
+	damagedRPC.Serve(options.Brokers, r.serveDamaged)
+	recordsRPC.Serve(options.Brokers, r.serveRecords)
+	return r
+}
+
+const (
+	// repairsAtOnce is the number of partitions that are repaired at a time. Each has one temporary segment.
+	repairsAtOnce = 4
+	// The wait after a failed repair is half the age of the newest damage, within these bounds.
+	minWait, maxWait = 2 * time.Second, 5 * time.Minute
+	// maxFailures ends a partition's turn, so that an outage does not cost a timeout for each object.
+	maxFailures = 3
+)
+
+// Run repairs objects until ctx ends.
+func (r *Repairer) Run(ctx context.Context) {
+	ctx = objectstore.WithFlow(ctx, flow{})
+	var group sync.WaitGroup
+	group.Go(func() { r.tracker.reports.run(ctx, checksAtOnce, r.report) })
+	r.tracker.repairs.run(ctx, repairsAtOnce, r.work)
+	group.Wait()
+}
+
+func waitAfter(objects []Object) time.Duration {
+	newest := slices.MaxFunc(objects, func(a, b Object) int { return a.since.Compare(b.since) })
+	return min(max(time.Since(newest.since)/2, minWait), maxWait)
+}
+
+func (r *Repairer) work(ctx context.Context, id kafka.TopicIDPartition) {
+	objects := r.tracker.confirmed(id)
+	if len(objects) == 0 || breakage.NoObjectRepair {
+		return
+	}
+	defer r.tracker.repairs.add(id, waitAfter(objects))
+	img := r.options.Metadata.Image()
+	partition, found := img.PartitionByID(id)
+	log, err := r.options.Rewriter.Log(id)
+	if !found || err != nil { // another broker leads it
+		return
+	}
+	topic, _ := img.TopicInfoByID(id.ID)
+	p := &pass{
+		Repairer: r, id: id, name: kafka.TopicPartition{Topic: topic.Name, Partition: id.Partition}, log: log,
+	}
+	p.findSources(ctx, partition)
+	if !p.run(ctx, objects) {
+		return
+	}
+	if r.options.Cleaner.SetAside()[p.name] != nil {
+		_ = r.options.Cleaner.Compact(p.name) // otherwise health still reports the log
+	}
+	r.options.Repaired(p.name)
+}
+
+// pass is one attempt to repair the objects of a partition.
+type pass struct {
+	*Repairer
+	id      kafka.TopicIDPartition
+	name    kafka.TopicPartition
+	log     *rewrite.Log
+	sources []*source // the in-sync replicas that have responded, the leader first
+	silent  error     // of one that has not
+}
+
+// run reports whether it has replaced an object.
+func (p *pass) run(ctx context.Context, objects []Object) (repaired bool) {
+	failures := 0
+	for _, object := range objects {
+		key := object.Key
+		from, err := p.repair(ctx, object)
+		switch {
+		case err == nil:
+			repaired = true
+			p.tracker.forget(object)
+			p.repaired.Inc()
+			p.options.Logger.Info("repaired object", "partition", p.name.String(), "base", key.BaseOffset,
+				"end", key.EndOffset, "key", key.String(), "from", from)
+			p.checkReplacement(ctx, key)
+		case ctx.Err() != nil:
+			return repaired
+		case !errors.Is(err, storage.ErrSegmentsChanged):
+			p.fail(object, err)
+		}
+		if errors.Is(err, objectstore.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) {
+			if failures++; failures == maxFailures {
+				break
+			}
+		}
+	}
+	return repaired
+}
+
+// checkReplacement finds the damage that a lost manifest object has hidden, and the part of a range that was given up.
+func (p *pass) checkReplacement(ctx context.Context, old segment.Key) {
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if tree, err := p.tracker.options.Manifests.Get(ctx, p.id); err == nil {
+		// The tracker gets the damage. After another failure, reads and verification find it.
+		_, _ = p.tracker.examineRange(ctx, tree, max(old.BaseOffset, tree.Start), old.EndOffset, false)
+	}
+}
+
+func (p *pass) fail(object Object, err error) {
+	p.tracker.update(object.Key, func(known *Object) { known.failure = err.Error() })
+	if object.failure != err.Error() {
+		p.options.Logger.Warn("failed to repair object, retrying", "partition", p.name.String(),
+			"base", object.Key.BaseOffset, "end", object.Key.EndOffset, "key", object.Key.String(), "err", err)
+	}
+}
+
+var errNoCopy = errors.New("no in-sync replica has all the records")
+
+// repair replaces an object, and returns what it was made from.
+func (p *pass) repair(ctx context.Context, object Object) (from string, err error) {
+	looking, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	tree, found, err := p.tracker.prune(looking, p.id, []Object{object})
+	if err != nil || len(found) == 0 {
+		return "", cmp.Or(err, storage.ErrSegmentsChanged)
+	}
+	old := found[0].item
+	if reference, sealed := old.(command.Reference); sealed {
+		if err := p.log.Reseal(ctx, reference); !errors.Is(err, rewrite.ErrNotRebuilt) {
+			return "the objects that it lists", err
+		}
+	}
+	base := max(object.Key.BaseOffset, tree.Start)
+	if base, err = p.recoverableFrom(ctx, tree, old, base); err != nil {
+		return "", err
+	}
+	for _, s := range p.sources {
+		if s.start > base {
+			continue
+		}
+		failure := p.upload(ctx, old, s, base)
+		if failure == nil {
+			return fmt.Sprint("broker ", s.broker), nil
+		}
+		err = cmp.Or(err, failure)
+	}
+	return "", cmp.Or(err, errNoCopy)
+}
+
+// recoverableFrom returns the offset from which an object's records are uploaded again. That is base, unless an
+// adoption has given up the object: a partial repair changes the manifest, so a backup of it could not be put back.
+func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, old command.Item, base int64) (int64, error) {
+	summary := old.Summary()
+	start := summary.EndOffset
+	for _, s := range p.sources {
+		start = min(start, s.start)
+	}
+	if start <= base {
+		return base, nil
+	}
+	if p.silent != nil || start == summary.EndOffset {
+		return 0, cmp.Or(p.silent, errNoCopy)
+	}
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	adoptedAt, err := p.options.AdoptedAt(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if adoptedAt == 0 || summary.LastAppendedAt > adoptedAt ||
+		!errors.Is(p.tracker.examine(ctx, tree, old, false), objectstore.ErrNotFound) {
+		return 0, fmt.Errorf("the in-sync replicas have the records only from offset %d", start)
+	}
+	return start, nil
+}
+
+// upload replaces an object with a replica's records from an offset on.
+func (p *pass) upload(ctx context.Context, old command.Item, s *source, from int64) error {
+	state, err := s.call(ctx, recordsRequest{Ask: askState, Range: Range{from, old.Summary().EndOffset}})
+	if err != nil {
+		return err
+	}
+	err = p.log.Reupload(ctx, rewrite.Repair{
+		Old: old, From: from, Replica: s, Aborted: state.Aborted,
+		Allow: func(size int64) error {
+			// A pass in progress may have compacted the old object, and would take the new one for compacted too.
+			if p.options.Cleaner.Cleans(p.name) {
+				return rewrite.ErrCleaning
+			}
+			return p.describe(old, from, size, state.Cleaned).check()
+		},
+	})
+	if errors.Is(err, errLessCompacted) {
+		if _, failure := s.call(ctx, recordsRequest{Ask: askCompaction}); failure != nil {
+			return fmt.Errorf("%w: %w", errLessCompacted, failure)
+		}
+	}
+	return err
+}
+
+func (p *pass) describe(old command.Item, from, size, cleaned int64) replacement {
+	r, img := replacement{old: old.Summary(), from: from, size: size, replicaCleaned: cleaned}, p.options.Metadata.Image()
+	if log, err := p.options.Log(p.id); err == nil {
+		r.remoteCleaned = log.Cleaned(storage.RemoteCopy).Offset
+	}
+	if partition, found := img.PartitionByID(p.id); found {
+		if noted, known := rewrite.CleanedIn(partition.Tier); known {
+			r.remoteCleaned = noted.Offset
+		}
+	}
+	for _, e := range img.Erasures {
+		if e.TopicID == p.id.ID && int(p.id.Partition) < len(e.Partitions) && e.Partitions[p.id.Partition].End > from {
+			r.erasures = append(r.erasures, e.Stage)
+		}
+	}
+	return r
+}

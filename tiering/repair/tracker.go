@@ -1,0 +1,311 @@
+package repair
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+	"github.com/firnlog/firn/tiering/verify"
+)
+
+// Metadata is the cluster's metadata.
+type Metadata interface {
+	Image() *image.Image
+	// WaitReady returns once Image has all that the controller had acknowledged before the call.
+	WaitReady(ctx context.Context) error
+}
+
+// Store is the node's own state, which survives a restart.
+type Store interface {
+	Set(key, value []byte) error
+	Delete(key []byte) error
+	Scan(prefix []byte, visit func(key, value []byte) error) error
+}
+
+// TrackerOptions are the dependencies of a Tracker.
+type TrackerOptions struct {
+	Logger    *slog.Logger
+	Bucket    objectstore.Bucket
+	Metadata  Metadata
+	Manifests *manifest.Manifests
+	Heavy     *heavy.Budget // may be nil
+	Store     Store         // nil forgets everything at a restart
+	// Disowned reports whether the bucket has failed the ownership check. It may be nil.
+	Disowned func() bool
+}
+
+// Object is a segment or a manifest object that is damaged, or suspected of that.
+type Object struct {
+	Key segment.Key
+	// Corrupt says that only its content shows the damage. Otherwise its size does, or it is missing.
+	Corrupt bool
+
+	since     time.Time // it is suspected
+	confirmed bool      // this node has checked it
+	urgent    bool      // it is to be checked now
+	checkAt   time.Time // when it is checked again, because an operator may have restored it
+	failure   string    // of the last repair on this node
+}
+
+// maxObjects bounds a tracker to about 60 MB. Further missing objects are found again by the next verification, or
+// before their segments are deleted. Corrupt ones would not be, and get as much room again.
+const maxObjects = 1 << 17
+
+// storePrefix precedes the key of an object in the Store. The value is 1 if it is corrupt, and otherwise 0.
+const storePrefix = "damaged/"
+
+// Tracker holds the damaged objects that a node knows of. Its methods may be called concurrently.
+type Tracker struct {
+	options   TrackerOptions
+	examiner  *verify.Examiner
+	checks    *queue
+	reports   *queue
+	repairs   *queue
+	warnings  limit.Log
+	evictions evictions
+
+	mu      sync.Mutex // guards the fields below
+	objects map[kafka.TopicIDPartition]map[segment.Key]*Object
+	count   int
+}
+
+// NewTracker returns a tracker that suspects the objects which were damaged before the restart.
+func NewTracker(options TrackerOptions) *Tracker {
+	t := &Tracker{
+		options: options, examiner: verify.NewExaminer(options.Bucket, 0, options.Heavy),
+		checks: newQueue(), reports: newQueue(), repairs: newQueue(),
+		warnings:  limit.Log{Lines: 1, Interval: time.Minute},
+		objects:   map[kafka.TopicIDPartition]map[segment.Key]*Object{},
+		evictions: evictions{queue: newQueue(), known: map[kafka.TopicIDPartition]*confirmation{}},
+	}
+	if options.Store == nil {
+		return t
+	}
+	if err := options.Store.Scan([]byte(storePrefix), func(name, value []byte) error {
+		if key, err := segment.ParseKey(strings.TrimPrefix(string(name), storePrefix)); err == nil {
+			t.add(key, bytes.Equal(value, []byte{1}))
+		}
+		return nil
+	}); err != nil {
+		options.Logger.Warn("failed to load the list of damaged objects; run `firn tier verify`", "err", err)
+	}
+	return t
+}
+
+// flow is the key of this package's requests.
+type flow struct{}
+
+// checksAtOnce is the number of partitions whose objects are checked at a time, each with several requests.
+const checksAtOnce = 8
+
+// Run checks objects until ctx ends.
+func (t *Tracker) Run(ctx context.Context) {
+	ctx = objectstore.WithFlow(ctx, flow{})
+	var group sync.WaitGroup
+	group.Go(func() { t.evictions.queue.run(ctx, objectstore.MaxRequests, t.confirmEviction) })
+	t.checks.run(ctx, checksAtOnce, t.check)
+	group.Wait()
+}
+
+// ReadFailed suspects an object if the error of a read points to damage.
+func (t *Tracker) ReadFailed(key segment.Key, err error) {
+	if isDamage(err) {
+		t.Suspect(key, isCorrupt(err))
+	}
+}
+
+// Suspect has an object checked. Until it proves intact or leaves its log, its local segments are kept.
+func (t *Tracker) Suspect(key segment.Key, corrupt bool) {
+	// The manifest of an attached topic may be outdated, so only its source can tell.
+	if topic, _ := t.options.Metadata.Image().TopicInfoByID(key.Partition.ID); topic.Attached() {
+		return
+	}
+	if !t.add(key, corrupt) || t.options.Store == nil {
+		return
+	}
+	value := []byte{0}
+	if corrupt {
+		value[0] = 1
+	}
+	t.warnUnsaved(t.options.Store.Set([]byte(storePrefix+key.String()), value))
+}
+
+// add reports whether the suspicion is new.
+func (t *Tracker) add(key segment.Key, corrupt bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	object := t.objects[key.Partition][key]
+	switch {
+	case object != nil && (object.Corrupt || !corrupt):
+		return false
+	case object != nil:
+	case t.count >= 2*maxObjects, t.count >= maxObjects && !corrupt:
+		return false
+	default:
+		if t.objects[key.Partition] == nil {
+			t.objects[key.Partition] = map[segment.Key]*Object{}
+		}
+		object = &Object{Key: key, since: time.Now()}
+		t.objects[key.Partition][key] = object
+		t.count++
+	}
+	object.Corrupt, object.urgent = corrupt, true
+	t.checks.add(key.Partition, 0)
+	return true
+}
+
+// forget drops an object, unless it has been suspected of more since it was listed.
+func (t *Tracker) forget(listed Object) {
+	key, dropped := listed.Key, false
+	t.update(key, func(object *Object) {
+		if dropped = object.Corrupt == listed.Corrupt; !dropped {
+			return
+		}
+		t.count--
+		if delete(t.objects[key.Partition], key); len(t.objects[key.Partition]) == 0 {
+			delete(t.objects, key.Partition)
+		}
+	})
+	if dropped && t.options.Store != nil {
+		t.warnUnsaved(t.options.Store.Delete([]byte(storePrefix + key.String())))
+	}
+}
+
+func (t *Tracker) warnUnsaved(err error) {
+	if err != nil {
+		t.options.Logger.Warn("failed to save the list of damaged objects", "err", err)
+	}
+}
+
+// update calls change under the lock, if the object is known.
+func (t *Tracker) update(key segment.Key, change func(*Object)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if object := t.objects[key.Partition][key]; object != nil {
+		change(object)
+	}
+}
+
+// Cleared reports whether an object that was suspected has proved intact or left its log since.
+func (t *Tracker) Cleared(key segment.Key) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.objects[key.Partition][key] == nil && t.count < maxObjects
+}
+
+// list returns the objects of a partition by offset, each manifest object before its segments.
+func (t *Tracker) list(id kafka.TopicIDPartition) (objects []Object) {
+	t.mu.Lock()
+	for _, object := range t.objects[id] {
+		objects = append(objects, *object)
+	}
+	t.mu.Unlock()
+	slices.SortFunc(objects, func(a, b Object) int {
+		return cmp.Or(cmp.Compare(a.Key.BaseOffset, b.Key.BaseOffset), cmp.Compare(b.Key.Kind, a.Key.Kind))
+	})
+	return objects
+}
+
+func (t *Tracker) confirmed(id kafka.TopicIDPartition) []Object {
+	return slices.DeleteFunc(t.list(id), func(object Object) bool { return !object.confirmed })
+}
+
+func (t *Tracker) partitions() []kafka.TopicIDPartition {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.objects))
+}
+
+// recheck has all objects checked now.
+func (t *Tracker) recheck() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, objects := range t.objects {
+		for _, object := range objects {
+			object.urgent = true
+		}
+		t.checks.add(id, 0)
+	}
+}
+
+// Apply notes a change of the metadata, which may have removed an object or elected a leader that can repair it.
+func (t *Tracker) Apply(delta image.Delta) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.objects) == 0 {
+		return
+	}
+	for _, id := range delta.TierChanged {
+		if objects := t.objects[id]; objects != nil { // a long series of repairs must not cause a check each
+			t.checks.add(id, time.Duration(len(objects)-1)*time.Millisecond)
+		}
+	}
+	for _, id := range delta.PartitionsChanged {
+		if t.objects[id] != nil {
+			t.schedule(id)
+		}
+	}
+}
+
+// schedule has a partition's damage reported and repaired.
+func (t *Tracker) schedule(id kafka.TopicIDPartition) {
+	t.reports.add(id, 0)
+	t.repairs.add(id, 0)
+}
+
+// Range is a range of offsets.
+type Range struct{ BaseOffset, EndOffset int64 }
+
+// Damage is what the bucket lacks of a partition.
+type Damage struct {
+	Partition kafka.TopicPartition
+	Objects   int
+	Ranges    []Range // ascending
+	Failure   string  // why a repair on this node has failed, or empty
+}
+
+// Damage returns the partitions with objects that this node has found damaged. It makes no request.
+func (t *Tracker) Damage() (all []Damage) {
+	img := t.options.Metadata.Image()
+	for _, id := range t.partitions() {
+		partition, found := img.PartitionByID(id)
+		if !found || partition.Tier == nil {
+			continue
+		}
+		topic, _ := img.TopicInfoByID(id.ID)
+		damage := Damage{Partition: kafka.TopicPartition{Topic: topic.Name, Partition: id.Partition}}
+		for _, object := range t.confirmed(id) {
+			next, last := Range{max(object.Key.BaseOffset, partition.Tier.Start), object.Key.EndOffset}, len(damage.Ranges)-1
+			switch {
+			case next.BaseOffset >= next.EndOffset:
+				continue
+			case last >= 0 && next.BaseOffset <= damage.Ranges[last].EndOffset:
+				damage.Ranges[last].EndOffset = max(damage.Ranges[last].EndOffset, next.EndOffset)
+			default:
+				damage.Ranges = append(damage.Ranges, next)
+			}
+			damage.Objects, damage.Failure = damage.Objects+1, cmp.Or(object.failure, damage.Failure)
+		}
+		if damage.Objects > 0 {
+			all = append(all, damage)
+		}
+	}
+	slices.SortFunc(all, func(a, b Damage) int {
+		return cmp.Or(cmp.Compare(a.Partition.Topic, b.Partition.Topic),
+			cmp.Compare(a.Partition.Partition, b.Partition.Partition))
+	})
+	return all
+}

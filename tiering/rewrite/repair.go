@@ -1,0 +1,232 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/lease"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// Replica is the local log of an in-sync replica, which may be on another broker.
+type Replica interface {
+	// Read returns the first batches of the offsets [from, to), or nothing if there are none.
+	Read(ctx context.Context, from, to int64) ([]byte, error)
+	// StateAt returns the leader epochs and the producer snapshot of the records below an offset.
+	StateAt(ctx context.Context, offset int64) (leaderEpochs epochs.History, producers []byte, err error)
+}
+
+// Repair describes the replacement of a damaged segment or manifest object with a replica's records.
+type Repair struct {
+	Old command.Item
+	// From is the first offset to upload. The offsets between the log start offset and From stay missing.
+	From    int64
+	Replica Replica
+	Aborted []storage.AbortedTransaction // of those offsets
+	// Allow gets the size of all batches. It is asked before the last upload, and before each attempt to commit.
+	Allow func(size int64) error
+}
+
+// repairBytes is the size of the segments that replace those of a lost manifest object.
+const repairBytes = 1 << 30
+
+// reupload is a Repair in progress.
+type reupload struct {
+	Repair
+	plan
+	old    command.SegmentEntry // the range, times and epoch of the new segments
+	size   int64
+	leases []*lease.Lease
+}
+
+// Reupload carries out a repair with one commit. If the object is no longer part of the log, the error is
+// storage.ErrSegmentsChanged.
+func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
+	r := &reupload{Repair: repair, plan: l.planFor(repair.Old)}
+	defer func() {
+		for _, held := range r.leases {
+			held.Release()
+		}
+	}()
+	base, err := r.prepare(ctx)
+	for err == nil && base < r.old.EndOffset {
+		base, err = r.uploadNext(ctx, base)
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline) // the remaining ids are not renewed
+	defer cancel()
+	if err := r.finish(ctx); err != nil {
+		return err
+	}
+	var rejection error
+	r.sink.wanted = func(logStart int64) bool {
+		rejection = r.Allow(r.size)
+		return rejection == nil && logStart < r.added[0].Summary().EndOffset
+	}
+	err = l.swap(ctx, r.plan)
+	return cmp.Or(rejection, err)
+}
+
+// planFor starts the plan to replace one item of any level.
+func (l *Log) planFor(old command.Item) plan {
+	s := old.Summary()
+	return plan{log: l, sink: &Sink{
+		log: l, firstBase: s.BaseOffset, endBase: s.EndOffset, old: []command.SegmentEntry{{UploadID: s.UploadID}},
+		wanted: func(logStart int64) bool { return logStart < s.EndOffset },
+	}}
+}
+
+// prepare returns the base offset of the first new segment.
+func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	l, s := r.log, r.Old.Summary()
+	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	if err != nil {
+		return 0, err
+	}
+	r.old = command.SegmentEntry{
+		BaseOffset: s.BaseOffset, EndOffset: s.EndOffset, LeaderEpoch: s.LeaderEpoch, MinTimestamp: s.MinTimestamp,
+		MaxTimestamp: s.MaxTimestamp, MaxTimestampOffset: s.MaxTimestampOffset,
+		FirstAppendedAt: s.FirstAppendedAt, LastAppendedAt: s.LastAppendedAt,
+	}
+	if base = s.BaseOffset; r.From > tree.Start {
+		base = r.From
+	}
+	// A manifest object has the epoch in which it was sealed, but the epochs of segments must not fall.
+	if next, found, _ := tree.Find(ctx, s.EndOffset); found && s.Level > 0 {
+		r.old.LeaderEpoch = min(r.old.LeaderEpoch, next.LeaderEpoch)
+	}
+	for level := range s.Level { // nothing else knows the objects that it has listed
+		objects, err := l.listWithin(ctx, s, level)
+		if err != nil {
+			return 0, err
+		}
+		for _, object := range objects {
+			if object.key.EndOffset <= tree.Start {
+				continue // it is garbage already
+			}
+			if object.key.BaseOffset < base {
+				return 0, fmt.Errorf("only %s has some of the records", object.key)
+			}
+			r.discard(object.item())
+		}
+	}
+	return base, nil
+}
+
+// uploadNext uploads the segment that starts at an offset, and returns its end offset.
+func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err error) {
+	l, old := r.log, r.old
+	old.BaseOffset = base
+	s, err := l.replace([]command.SegmentEntry{old}, base, old.EndOffset)
+	if err != nil {
+		return 0, err
+	}
+	defer s.Abort()
+	s.leaveBytes /= 4 // the local segments that wait for this repair may be what fills the disk
+	if err := r.fill(ctx, s); err != nil {
+		return 0, err
+	}
+	if r.size += s.size; s.endBase == old.EndOffset {
+		if err := r.Allow(r.size); err != nil {
+			return 0, err
+		}
+	}
+	for _, aborted := range r.Aborted {
+		if aborted.FirstOffset < s.endBase && aborted.LastOffset >= base {
+			s.KeepAborted(aborted)
+		}
+	}
+	s.aborted = (&abortedList{all: s.aborted}).byMarker()
+	last := &segment.Tail{LogStartOffset: l.start}
+	if last.LeaderEpochs, last.ProducerSnapshot, err = r.Replica.StateAt(ctx, s.endBase); err != nil {
+		return 0, err
+	}
+	leased, held, id, err := l.lease(ctx, base, nil)
+	if err != nil {
+		return 0, err
+	}
+	r.leases = append(r.leases, held)
+	entry, err := s.put(leased, id, last)
+	if err != nil {
+		return 0, held.Explain(err)
+	}
+	r.added, r.consumed = append(r.added, entry), append(r.consumed, id)
+	return s.endBase, nil
+}
+
+// fill copies the replica's batches into a sink, and lowers its end offset if they do not all fit.
+func (r *reupload) fill(ctx context.Context, s *Sink) error {
+	for next := max(s.firstBase, r.From); next < s.endBase && ctx.Err() == nil; {
+		batches, err := r.Replica.Read(ctx, next, s.endBase)
+		if err != nil || len(batches) == 0 {
+			return err
+		}
+		size := 0
+		for size < len(batches) {
+			batch, _, err := record.Next(batches[size:])
+			if err != nil {
+				return err
+			}
+			if batch.NextOffset() <= next {
+				return fmt.Errorf("the replica has returned %s for offset %d", batch.String(), next)
+			}
+			written, tooFar := s.size+int64(size), batch.LastOffset()-s.indexBase > math.MaxInt32
+			if written == 0 && tooFar {
+				s.indexBase = batch.BaseOffset()
+			} else if tooFar || written >= repairBytes && r.Old.Summary().Level > 0 {
+				s.endBase = next
+				break
+			}
+			next, size = batch.NextOffset(), size+len(batch)
+		}
+		if err := s.Append(batches[:size]); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// finish turns the new segments into the items that replace the old one.
+func (r *reupload) finish(ctx context.Context) error {
+	l := r.log
+	// Offsets that no replica has get an entry without an object, so that their readers still get an error.
+	if missing := r.old; r.added[0].Summary().BaseOffset > missing.BaseOffset {
+		ids, err := l.reserve(ctx, 1, missing.BaseOffset)
+		if err != nil {
+			return err
+		}
+		missing.UploadID, missing.EndOffset = ids[0], r.From
+		missing.TailBytes, missing.ObjectBytes = segment.TrailerSize, segment.TrailerSize
+		if first := r.added[0].Summary().MinTimestamp; missing.MaxTimestampOffset >= r.From {
+			missing.MaxTimestamp, missing.MaxTimestampOffset = max(first, missing.MinTimestamp), r.From-1
+		}
+		r.added = slices.Insert(r.added, 0, command.Item(missing.WithOrigin(l.topic.Origin())))
+		r.consumed = append(r.consumed, ids[0])
+	}
+	if r.Old.Summary().Level == 0 {
+		return nil
+	}
+	var leaves []command.Item
+	for entries := range slices.Chunk(r.added, manifest.DefaultShape().Leaf) {
+		leaf, err := r.seal(ctx, entries)
+		if err != nil {
+			return err
+		}
+		leaves = append(leaves, leaf)
+	}
+	r.added = leaves
+	return nil
+}

@@ -1,0 +1,145 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// ErrNotRebuilt says that the objects in the bucket are not exactly those that a lost manifest object has listed.
+var ErrNotRebuilt = errors.New("the manifest object cannot be rebuilt from the objects in its range")
+
+// Reseal replaces a damaged manifest object with one that has the same items. It takes them from memory, or else from
+// the objects in its range.
+func (l *Log) Reseal(ctx context.Context, old command.Reference) error {
+	items, err := l.recoverItems(ctx, old)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
+	defer cancel()
+	p := l.planFor(old)
+	reference, err := p.seal(ctx, items)
+	if err != nil {
+		return err
+	}
+	p.added = []command.Item{reference}
+	return l.swap(ctx, p)
+}
+
+func (l *Log) recoverItems(ctx context.Context, old command.Reference) ([]command.Item, error) {
+	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	items, err := l.options.Manifests.Open(ctx, l.tp, old)
+	if !isDamage(err) {
+		return items, err
+	}
+	objects, err := l.listWithin(ctx, old.Summary(), old.Level-1)
+	if err != nil {
+		return nil, err
+	}
+	end := old.BaseOffset
+	for _, object := range objects {
+		if object.key.BaseOffset != end { // one is missing, or garbage is not collected yet
+			return nil, ErrNotRebuilt
+		}
+		end = object.key.EndOffset
+	}
+	if end != old.EndOffset {
+		return nil, ErrNotRebuilt
+	}
+	for item, err := range limit.Ordered(ctx, limit.Window[listedObject]{Items: itemsAtOnce}, limit.Each(objects),
+		l.readItem) {
+		if isDamage(err) {
+			return nil, ErrNotRebuilt
+		} else if err != nil {
+			return nil, err
+		}
+		items = append(items, item)
+	}
+	if len(items) != len(objects) {
+		return nil, ctx.Err()
+	}
+	// The checksum proves that none of them is a replaced object or an abandoned upload.
+	if _, rebuilt := manifest.Seal(l.keyOf(old), l.topic.Name, old.Origin(), items); rebuilt != old {
+		return nil, ErrNotRebuilt
+	}
+	return items, nil
+}
+
+// itemsAtOnce bounds the tails that are read at a time. That of a segment of 1 GiB has about 5 MiB.
+const itemsAtOnce = 8
+
+// listedObject is an object that only a listing has named.
+type listedObject struct {
+	key    segment.Key
+	origin int
+	size   int64
+}
+
+// item returns as much of its item as garbage collection needs.
+func (o listedObject) item() command.Item {
+	k := o.key
+	if k.Kind == segment.KindSegment {
+		return command.SegmentEntry{
+			BaseOffset: k.BaseOffset, EndOffset: k.EndOffset, LeaderEpoch: k.LeaderEpoch, UploadID: k.UploadID,
+			ObjectBytes: o.size,
+		}.WithOrigin(o.origin)
+	}
+	return command.Reference{
+		Level: command.LevelLeaf, BaseOffset: k.BaseOffset, EndOffset: k.EndOffset, LeaderEpoch: k.LeaderEpoch,
+		UploadID: k.UploadID, Segments: 1, SealedBytes: int32(min(max(o.size, 1), maxLeafBytes)),
+	}.WithOrigin(o.origin)
+}
+
+// maxLeafBytes is far more than a leaf has.
+const maxLeafBytes = 1 << 20
+
+// listWithin lists the objects of a level that lie within the range of an item, by offset.
+func (l *Log) listWithin(ctx context.Context, within command.Summary, level int) (objects []listedObject, err error) {
+	for origin := 0; origin <= l.topic.Origin() && err == nil; origin++ {
+		folder := segment.Folder(l.topic.OriginID(l.options.ClusterID, origin), l.tp, segment.KindSegment+segment.Kind(level))
+		err = l.options.Bucket.List(ctx, folder, segment.StartAfterIn(folder, within.BaseOffset),
+			func(object objectstore.ObjectInfo) error {
+				if key, err := segment.ParseKey(object.Key); err == nil && key.BaseOffset >= within.EndOffset {
+					return fs.SkipAll
+				} else if err == nil && key.BaseOffset >= within.BaseOffset && key.EndOffset <= within.EndOffset {
+					objects = append(objects, listedObject{key, origin, object.Size})
+				}
+				return nil
+			})
+	}
+	slices.SortFunc(objects, func(a, b listedObject) int { return cmp.Compare(a.key.BaseOffset, b.key.BaseOffset) })
+	return objects, err
+}
+
+// readItem reads what a manifest says about a segment or a leaf from the object itself.
+func (l *Log) readItem(ctx context.Context, object listedObject) (command.Item, error) {
+	defer watchdog.Progress(ctx)
+	if object.key.Kind == segment.KindSegment {
+		tail, err := segment.ReadTail(ctx, l.options.Bucket, object.key.String(), object.size, 0)
+		if err != nil {
+			return nil, err
+		}
+		return tail.Entry().WithOrigin(object.origin), nil
+	}
+	data := make([]byte, min(object.size, maxLeafBytes))
+	if _, err := l.options.Bucket.Get(ctx, object.key.String(), 0, data); err != nil {
+		return nil, err
+	}
+	leaf, err := manifest.Parse(data)
+	if err != nil {
+		return nil, &manifest.CorruptError{Key: object.key.String(), Err: err}
+	}
+	_, reference := manifest.Seal(leaf.Key, leaf.Topic, object.origin, leaf.Items)
+	return reference, nil
+}
