@@ -281,3 +281,19 @@ func TestVerificationKeepsToItsRate(t *testing.T) {
 		b.close()
 	})
 }
+
+func TestVerificationOfANewStoreFollowsARequestedOne(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := start(t, newDisks(t), usual())
+		v := b.verifier()
+		must(t, v.Start(verify.Request{Depth: verify.Data}))
+		v.Schedule()
+		if first := b.runVerifier(v); first.Running || first.Depth != verify.Data {
+			t.Fatalf("the requested verification is replaced by %+v", first)
+		}
+		time.Sleep(time.Minute)
+		if second := b.runVerifier(b.verifier()); second.Running || !second.Initial {
+			t.Errorf("after a restart, the last verification is %+v", second)
+		}
+	})
+}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
@@ -127,7 +126,8 @@ func TestObjectCorruptionKeepsTheSegmentOnAllReplicasThroughARestart(t *testing.
 		key := c.Segments()[0]
 		c.damage(key, "corrupt")
 		c.verify()
-		testbed.ExpectWords(t, c.Findings(4), "1 object of topic t", "offsets 0 to 99 of t-0", "The repair has failed")
+		testbed.ExpectWords(t, c.Findings(4), "1 object of topic t", "offsets 0 to 99 of t-0")
+		c.Within(5*time.Minute, "the upload fails", func() bool { return strings.Contains(c.Findings(4), "repair has failed") })
 		c.Configure(4, "t", "local.retention.ms=1")
 		c.Stop(1, 2, 3)
 		c.Stop(4)
@@ -353,6 +353,6 @@ func TestObjectRepairLetsCompactionContinue(t *testing.T) {
 		for _, record := range c.ReadAll("t", 0) {
 			values = append(values, string(record.Value))
 		}
-		c.Equal("the values", values, "[3 4]")
+		c.Equal("the values", values, "[a=3 b=4]")
 	})
 }

@@ -24,7 +24,7 @@ func TierAdoptCommand() *cobra.Command {
 		Short: "Continue with an object store that has lost objects, or that is ahead of the node",
 		Long: "Continue with an object store that fails the ownership check, and give up what does not fit. This is\n" +
 			"the last resort in two cases:\n\n" +
-			"  - The store has permanently lost the cluster's objects. Their offsets stay unreadable.\n" +
+			"  - The store has permanently lost the cluster's objects. What no replica has stays unreadable.\n" +
 			"  - The node runs from an old disk snapshot, and you prefer that to `firn restore`. The records,\n" +
 			"    topics, settings and committed offsets that reached the bucket after the snapshot are given up.\n\n" +
 			"If firn.object.store is merely wrong, correct it instead. Stop the node, or any one node of a cluster,\n" +
@@ -71,8 +71,8 @@ func (r *adoptResult) WriteText(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s belongs to this cluster, so there is nothing to adopt.\n", r.Store)
 		return err
 	}
-	if err := writeRanges(w, "These offsets are missing from the store. Their records are unreadable once local "+
-		"retention has deleted them:", r.Missing); err != nil {
+	if err := writeRanges(w, "These offsets are missing from the store. Those that an in-sync replica has are "+
+		"uploaded again, and the others are lost:", r.Missing); err != nil {
 		return err
 	}
 	if err := writeRanges(w, "The store has these offsets from another run of the cluster. Its records there are given "+
