@@ -438,7 +438,8 @@ func TestAnArchivedObjectIsNotRequestedInALoop(t *testing.T) {
 		classed.archived.Store(true)
 		for range 10 {
 			_, err := b.fetchRemote(t.Context(), storage.RemoteReadRequest{MaxBytes: 1 << 20, AtLeastOne: true, UpTo: 1})
-			if err == nil || !strings.Contains(err.Error(), b.keys()[0]) || classed.rejected.Load() != 1 {
+			b.sleep(time.Millisecond) // the check that precedes the health finding makes the second request
+			if err == nil || !strings.Contains(err.Error(), b.keys()[0]) || classed.rejected.Load() != 2 {
 				t.Fatalf("after %d requests: %v", classed.rejected.Load(), err)
 			}
 		}

@@ -162,7 +162,8 @@ func (u *upkept) eraser() (*erase.Eraser, erase.Request) {
 	list, _, err := keylist.Read(strings.NewReader("doomed"), keylist.Text, nil)
 	must(u.t, err)
 	return erase.New(erase.Options{
-		Logger: slog.New(slog.DiscardHandler), NodeID: testBroker, Now: time.Now, Metadata: u.meta,
+		Evictable: u.tier.Tracker().Evictable,
+		Logger:    slog.New(slog.DiscardHandler), NodeID: testBroker, Now: time.Now, Metadata: u.meta,
 		Garbage: alwaysCheckpointed{u.meta}, Reserved: u.meta.Reserved, Brokers: &loopback{}, Logs: u.logs,
 		Bucket: u.bucket, Tier: uncached{u.tier}, Rewriter: u.rewriter(nil), Owns: func(context.Context) error { return nil },
 		Leader: func(tp kafka.TopicIDPartition) (erase.Leader, error) {
