@@ -44,6 +44,7 @@ func kinds() []kind {
 			name: "identity", fields: fields{"Root.ClusterID", "Root.Index", "Root.ID", "Root.WrittenAt", "Damaged"},
 			unused: "they describe the checkpoint itself",
 		},
+		{name: "lost shards", fields: fields{"LostShards", "LostWatermarks"}, unused: "a recovery takes whole checkpoints"},
 		{name: "static settings", fields: fields{"Root.StaticConfigs"}, unused: "the survivors keep their files"},
 		{name: "addresses", fields: fields{"Root.Addresses"}, unused: "brokers register again"},
 		// The level decides what can be stored of all that follows.
