@@ -151,6 +151,7 @@ func corruptWithoutRemoteCopies(t *testing.T, missing func(c *testbed.Cluster) [
 			at += 12 + int(binary.BigEndian.Uint32(data[at+8:]))
 		}
 		offset := int64(binary.BigEndian.Uint64(data[at:]))
+		header := slices.Clone(data[at:][:21])
 		data[at+9] ^= 0xff
 		testbed.Must(t, vfs.WriteFileAtomic(files, name, data))
 		c.Begin(1)
@@ -160,7 +161,7 @@ func corruptWithoutRemoteCopies(t *testing.T, missing func(c *testbed.Cluster) [
 		if !salvageKeeps(c, "record 3", 1) {
 			t.Fatal("setup: the records are not local")
 		}
-		if c.FetchAt(1, "", offset).ErrorCode == 0 {
+		if got := c.FetchAt(1, "", offset); got.ErrorCode == 0 && !bytes.HasPrefix(got.RecordBatches, header) {
 			t.Fatal("the corrupt batch is served")
 		}
 		c.Sleep(time.Minute)

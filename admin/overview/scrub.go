@@ -41,16 +41,21 @@ func (s Scrub) handle(r *http.Request, caller *call.Caller) (shown view.Scrub, e
 	ctx, cancel := context.WithTimeout(r.Context(), rpc.DefaultTimeout)
 	defer cancel()
 	for _, result := range survey.ScrubRPC.CallEach(ctx, s.Cluster.Brokers, requests) {
-		one := result.Response
+		status := result.Response
+		one := view.BrokerScrub{
+			Broker: int32(result.Broker), RequestedAt: status.RequestedAt, Running: status.Running, Bytes: status.Bytes,
+			CheckedBytes: status.CheckedBytes, Failed: status.Failed, Findings: []view.ScrubFinding{},
+		}
 		if errors.Is(result.Err, rpc.ErrUnsupported) {
 			one.Error = "it runs an older release"
 		} else if result.Err != nil {
 			one.Error = result.Err.Error()
 		}
-		one.Broker = int32(result.Broker)
-		one.Findings = slices.DeleteFunc(append([]view.ScrubFinding{}, one.Findings...), func(f view.ScrubFinding) bool {
-			return f.Topic != "" && !caller.SeesTopic(f.Topic)
-		})
+		for _, found := range status.Findings {
+			if found.Topic == "" || caller.SeesTopic(found.Topic) {
+				one.Findings = append(one.Findings, view.ScrubFinding(found))
+			}
+		}
 		shown.Brokers = append(shown.Brokers, one)
 	}
 	slices.SortFunc(shown.Brokers, func(a, b view.BrokerScrub) int { return cmp.Compare(a.Broker, b.Broker) })

@@ -4,25 +4,41 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/rpc"
 )
 
 // ScrubRPC returns or starts the check of a broker's sealed segments.
-const ScrubRPC = rpc.Method[ScrubRequest, view.BrokerScrub](rpc.Scrub)
+const ScrubRPC = rpc.Method[ScrubRequest, ScrubStatus](rpc.Scrub)
 
 // ScrubRequest is the request of ScrubRPC.
 type ScrubRequest struct{ Start bool }
 
+// ScrubStatus is the response of ScrubRPC. See storage.ScrubStatus.
+type ScrubStatus struct {
+	RequestedAt         int64
+	Running             bool
+	Bytes, CheckedBytes int64
+	Failed              int
+	Findings            []ScrubFinding
+}
+
+// ScrubFinding is a segment, log or log directory that has not passed the scrub.
+type ScrubFinding struct {
+	Topic                 string
+	Partition             int32
+	BaseOffset, EndOffset int64
+	Detail                string
+}
+
 // ServeScrub registers the handler of ScrubRPC.
 func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
-	ScrubRPC.Serve(server, func(_ context.Context, request ScrubRequest) (view.BrokerScrub, error) {
+	ScrubRPC.Serve(server, func(_ context.Context, request ScrubRequest) (ScrubStatus, error) {
 		if request.Start {
 			scrubber.Request()
 		}
 		status := scrubber.Status()
-		shown := view.BrokerScrub{
+		shown := ScrubStatus{
 			RequestedAt: status.RequestedAt, Running: status.Running, Bytes: status.Bytes,
 			CheckedBytes: status.CheckedBytes, Failed: status.Failed,
 		}
@@ -31,7 +47,7 @@ func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
 			if found.Partition.Topic == "" { // the error may name any topic
 				detail = "a log directory has failed"
 			}
-			shown.Findings = append(shown.Findings, view.ScrubFinding{
+			shown.Findings = append(shown.Findings, ScrubFinding{
 				Topic: found.Partition.Topic, Partition: found.Partition.Partition, BaseOffset: found.BaseOffset,
 				EndOffset: found.EndOffset, Detail: detail,
 			})

@@ -54,6 +54,10 @@ func besideRows() []entry {
 			1.1, false, (*bench).cleaningScene,
 		},
 		{
+			"hot-beside-scrub", "`firn broker scrub` checks segments at full speed, missing the page cache",
+			1.3, true, (*bench).scrubScene,
+		},
+		{
 			"hot-beside-search", "the console searches all values of a topic in the page cache for a word",
 			1.3, true, (*bench).searchScene,
 		},

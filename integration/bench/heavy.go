@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -161,6 +162,35 @@ func (b *bench) cleaningScene(ctx context.Context, measure measureBeside) (repor
 			return p, err
 		},
 		stop: func(ctx context.Context) error { return r.drop(ctx, d.topic) },
+	})
+}
+
+func (b *bench) scrubScene(ctx context.Context, measure measureBeside) (report.Result, error) {
+	const segmentBytes = 16 << 20 // progress is seen segment by segment
+	r, err := b.broker(ctx, firnOS)
+	if err != nil {
+		return report.Result{}, err
+	}
+	var topic string
+	var status view.Scrub
+	return measure(r, heavy{
+		start: func(ctx context.Context, backlog int64) (err error) {
+			if topic, err = b.topic(ctx, r, 1, map[string]string{"segment.bytes": strconv.Itoa(segmentBytes)}); err != nil {
+				return err
+			}
+			if _, err := b.pileUp(ctx, r, topic, 1, backlog); err != nil {
+				return err
+			}
+			return errors.Join(evict(r.logDir(), topic, 0), r.call(ctx, http.MethodPost, view.PathScrub, &status))
+		},
+		progress: func(ctx context.Context) (p progress, err error) {
+			err = r.get(ctx, view.PathScrub, &status)
+			for _, broker := range status.Brokers {
+				p = progress{bytes: broker.CheckedBytes, over: !broker.Running}
+			}
+			return p, err
+		},
+		stop: func(ctx context.Context) error { return r.drop(ctx, topic) },
 	})
 }
 

@@ -360,7 +360,11 @@ func (t *tier) await(
 
 // get decodes what firn answers at a path.
 func (r *running) get(ctx context.Context, path string, answer any) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.HTTP+path, nil)
+	return r.call(ctx, http.MethodGet, path, answer)
+}
+
+func (r *running) call(ctx context.Context, method, path string, answer any) error {
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+r.HTTP+path, nil)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ func changed() map[string]string {
 		"firn.console.prices":         "reads=1",
 		"firn.early.failover.enable":  "false",
 		"firn.disk.timeout.ms":        "7000",
+		"firn.log.scrub.interval.ms":  "1000",
 		"firn.log.dirs.reserve.bytes": "5", "firn.log.flush.policy": "os", "firn.metrics.partitions.max": "5",
 		"firn.object.store": "s3://b", "firn.record.validation": "header", "firn.remote.storage.default": "true",
 		"firn.socket.max.answer.bytes": "5", "firn.socket.max.requests.in.flight": "5", "firn.tier.cache.bytes": "5",
