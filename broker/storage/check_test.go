@@ -138,6 +138,18 @@ func TestCheckSkipsRecentBytesUnlessAskedNotTo(t *testing.T) {
 	}
 }
 
+func TestCheckServesTheBatchesAroundACorruptOne(t *testing.T) {
+	r := newResting(t)
+	r.flip(r.first(logSuffix), 8*2*len(r.batches[0])+inFirstValue)
+	r.restart()
+	for i, want := range r.batches {
+		got, err := r.read(ReadRequest{Offset: int64(2 * i), MaxBytes: 1 << 20})
+		if (err != nil) != (i == 2) || err == nil && !bytes.HasPrefix(got, want) {
+			t.Errorf("batch %d is read as % x: %v", i, got, err)
+		}
+	}
+}
+
 func TestCheckRebuildsAnIndexWithAFlippedBit(t *testing.T) {
 	for _, sealed := range []bool{true, false} {
 		r := newResting(t)

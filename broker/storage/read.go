@@ -42,11 +42,23 @@ type ReadResult struct {
 // Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result
 // never spans segments, but the search continues in the next segment if one has no batch at or after the offset.
 // Batches that this process has not written or checked recently are checked first.
-func (l *Log) Read(req ReadRequest) (ReadResult, error) { return l.readFrom(req, false) }
+func (l *Log) Read(req ReadRequest) (ReadResult, error) { return l.readIntact(req, false) }
 
 // ReadResident is like Read, but returns vfs.ErrNotResident instead of waiting for the disk. This is best effort: it
 // samples the pages of the result, and the kernel can evict them at any time.
-func (l *Log) ReadResident(req ReadRequest) (ReadResult, error) { return l.readFrom(req, true) }
+func (l *Log) ReadResident(req ReadRequest) (ReadResult, error) { return l.readIntact(req, true) }
+
+// readIntact repeats a read that meets corruption with lower limits, to return the batches before it.
+func (l *Log) readIntact(req ReadRequest, resident bool) (ReadResult, error) {
+	result, err := l.readFrom(req, resident)
+	for isCorrupt(err) && req.MaxBytes >= record.HeaderSize {
+		req.MaxBytes /= 16
+		if shorter, failure := l.readFrom(req, resident); failure == nil && shorter.Size > 0 {
+			return shorter, nil
+		}
+	}
+	return result, err
+}
 
 func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 	offset := req.Offset
@@ -255,7 +267,10 @@ func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (Rea
 	scan := v.segment.env.scan()
 	scan.resident = resident
 	first, err := v.seek(scan, offset)
-	from := scan.start
+	from := first.position
+	if !first.holds(offset) { // the search may have passed a batch because of a wrong header
+		from = scan.start
+	}
 	var result ReadResult
 	if err == nil {
 		result, err = v.extent(scan, first, req)
