@@ -44,8 +44,8 @@ func (j *judge) bucket() {
 		j.find("checkpoints_old", view.Warning, s,
 			"Checkpoints have not succeeded on "+ids("node", s.brokers)+" for "+span(first.Bucket.CheckpointsLate)+
 				": a restore from the bucket would lose the changes to topics, settings and committed offsets since then.",
-			"Check the log of {that node|those nodes} for the cause. Checkpoints need the object store and the metadata quorum. "+
-				"If the bucket is full, see `firn tier gc --help`.")
+			"Check the log of {that node|those nodes} for the cause. Checkpoints need the object store and the metadata "+
+				"quorum. If the bucket is full, see `firn tier gc --help`.")
 	}
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Outrun })
 	j.find("offsets_unprotected", view.Warning, s,

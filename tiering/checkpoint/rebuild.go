@@ -147,16 +147,21 @@ func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains
 		}
 		r.partitions[i], r.count = p, max(r.count, int(i)+1)
 	}
+	s.protect(&topic, r)
+	return topic, nil
+}
+
+// protect gives safe settings to a topic whose record is lost.
+func (s *salvage) protect(topic *Topic, r *remains) {
 	switch {
 	case r.older != nil:
-		s.keepRecords(&topic, "has the settings of an older checkpoint")
-	case known == nil && topic.Name != "":
+		s.keepRecords(topic, "has the settings of an older checkpoint")
+	case r.record == nil && topic.Name != "":
 		if topic.Name == settings.RegistryTopic {
 			topic.Configs["cleanup.policy"] = "compact"
 		}
-		s.keepRecords(&topic, "has lost its settings and its replication factor")
+		s.keepRecords(topic, "has lost its settings and its replication factor")
 	}
-	return topic, nil
 }
 
 func (s *salvage) findLineage(ctx context.Context) ([]kafka.UUID, error) {
