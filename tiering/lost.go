@@ -54,6 +54,11 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 // Tracker returns the damaged objects that this node knows of.
 func (m *Manager) Tracker() *repair.Tracker { return m.tracker }
 
+func (m *Manager) hasWrongStore() bool {
+	o := &m.options
+	return o.Disowned != nil && o.Disowned() || o.Shared != nil && !o.Shared(o.Metadata.Image())
+}
+
 // claimTimeout ends an ownership check that makes no progress.
 const claimTimeout = 30 * time.Second
 

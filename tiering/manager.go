@@ -67,7 +67,7 @@ func New(options Options) *Manager {
 	})
 	m.tracker = repair.NewTracker(repair.TrackerOptions{
 		Logger: options.Logger, Bucket: options.Bucket, Metadata: options.Metadata, Manifests: m.manifests,
-		Heavy: options.Heavy, Store: options.Damaged, Disowned: options.Disowned,
+		Heavy: options.Heavy, Store: options.Damaged, WrongStore: m.hasWrongStore,
 	})
 	m.uploader = upload.New(upload.Options{
 		MaxTopicSeries: options.MaxTopicSeries,

@@ -145,17 +145,23 @@ func TestObjectCorruptionKeepsTheSegmentOnAllReplicasThroughARestart(t *testing.
 
 func TestObjectRepairReadsAFollower(t *testing.T) {
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.Stop(2, 3) // they get the next two objects in one segment
+		sent = append(sent, c.upload(2)...)
+		c.Begin(2, 3)
+		c.AwaitInSync("t")
 		c.Member(1).Settings = []string{"log.local.retention.ms=1"}
 		c.Restart(1)
 		c.AwaitInSync("t")
 		testbed.Must(t, c.Elect(kadm.ElectPreferredReplica, "t"))
-		c.awaitLocalStart(300, 1)
+		c.awaitLocalStart(340, 1)
 		c.Sleep(time.Second)
 		c.damage(c.Segments()[0], "corrupt")
-		c.damage(c.Segments()[2], "missing")
+		producers := c.tail(c.Segments()[3]).ProducerSnapshot
+		c.damage(c.Segments()[3], "missing")
 		c.FetchAt(1, "", 0)
-		c.FetchAt(1, "", 200)
+		c.FetchAt(1, "", 300)
 		c.Sleep(time.Second)
+		c.Equal("the producers", c.tail(c.Segments()[4]).ProducerSnapshot, producers) // the corrupt object awaits deletion
 		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
 		c.verify()
 		c.expectNoDamage()

@@ -137,7 +137,7 @@ func (t *Tracker) check(ctx context.Context, id kafka.TopicIDPartition) {
 		return
 	}
 	next := recheckInterval
-	if t.options.Disowned != nil && t.options.Disowned() { // health reports that, and the right store may lack nothing
+	if t.options.WrongStore() { // health reports that, and the right store may lack nothing
 		next = retryInterval
 	} else if err := t.checkObjects(ctx, id, objects); err != nil {
 		t.options.Logger.Debug("failed to check suspected objects, retrying", "partition", id.String(), "err", err)

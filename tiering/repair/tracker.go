@@ -43,8 +43,8 @@ type TrackerOptions struct {
 	Manifests *manifest.Manifests
 	Heavy     *heavy.Budget // may be nil
 	Store     Store         // nil forgets everything at a restart
-	// Disowned reports whether the bucket has failed the ownership check. It may be nil.
-	Disowned func() bool
+	// WrongStore reports whether the bucket has failed the ownership check, or is not that of the other nodes.
+	WrongStore func() bool
 }
 
 // Object is a segment or a manifest object that is damaged, or suspected of that.
@@ -279,6 +279,9 @@ type Damage struct {
 
 // Damage returns the partitions with objects that this node has found damaged. It makes no request.
 func (t *Tracker) Damage() (all []Damage) {
+	if t.options.WrongStore() {
+		return nil
+	}
 	img := t.options.Metadata.Image()
 	for _, id := range t.partitions() {
 		partition, found := img.PartitionByID(id)
