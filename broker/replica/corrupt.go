@@ -49,6 +49,9 @@ func (p *Partition) readsAround(offset int64, err error) bool {
 		slices.ContainsFunc(p.log.DamagedSegments(), func(s storage.Damaged) bool {
 			return s.BaseOffset <= offset && offset < s.EndOffset
 		})
+	if unreadable {
+		p.failedReads.Add(1)
+	}
 	return unreadable && !breakage.NoLocalRepair && !errors.Is(err, kafka.OffsetOutOfRange) && offset < p.uploadedEnd()
 }
 
@@ -64,16 +67,13 @@ func (p *Partition) isOutsideISR(follower *Follower) bool {
 
 // mayLeaveISR reports whether an in-sync replica may be replaced now because of a corrupt segment.
 func (p *Partition) mayLeaveISR(img *image.Image, spec *image.Partition) bool {
-	blocksReaders := p.log.FailedReads() > 0
-	if len(spec.ISR) <= spec.Minimum() { // writes stop until it is back
-		return blocksReaders && len(spec.ISR) == len(spec.Replicas)
-	}
-	// The other logs may be corrupt elsewhere, so a replica that is catching up may need this one.
+	// The other logs may be corrupt elsewhere, so a replica that is catching up may need this one, and
+	// its replacement may never catch up.
 	catchingUp := slices.ContainsFunc(spec.Replicas, func(id kafka.BrokerID) bool {
 		broker, alive := img.Alive(id)
 		return alive && broker.Serves(spec.Directory(id)) && !slices.Contains(spec.ISR, id)
 	})
-	return !catchingUp && (blocksReaders || p.log.HasRoomForCopy())
+	return len(spec.ISR) > spec.Minimum() && !catchingUp && p.log.HasRoomForCopy()
 }
 
 // lastHandOver is when a corrupt leader last passed the leadership on, and how many reads had failed by then.
@@ -113,7 +113,7 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 
 // handOverCorrupt passes the leadership to the next replica. It does so again only if further reads have failed.
 func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) lastHandOver {
-	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads()}
+	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads() + p.failedReads.Load()}
 	spec, found := m.newest().PartitionByID(p.id)
 	if !found || spec.Leader != m.options.BrokerID || len(spec.ISR) < 2 || breakage.NoLocalRepair ||
 		!last.at.IsZero() && (now.failedReads == last.failedReads || now.at.Sub(last.at) < handOverInterval) {

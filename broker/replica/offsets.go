@@ -138,7 +138,7 @@ func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, qu
 func (p *Partition) searchTimestamp(ctx context.Context, log *storage.Log, query OffsetQuery) (
 	storage.TimestampOffset, error,
 ) {
-	if showsRemote(log) {
+	if showsRemote(log) || log.Damage() != nil && p.uploadedEnd() > log.ShownStartOffset() {
 		found, ok, err := p.manager.options.Remote.OffsetForTimestamp(ctx, p.id, query.Timestamp)
 		if err != nil {
 			return notFound, fmt.Errorf("look up timestamp %d of %s in tiered storage: %w",

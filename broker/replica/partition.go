@@ -48,6 +48,7 @@ type Partition struct {
 	unprovedFrom        atomic.Int32 // the leader epoch from which on no leader has been told how far the log goes
 	superseded          atomic.Int32 // a leader epoch in which another broker leads, whatever state says
 	repeated            atomic.Int64 // how far the metadata's DeleteRecords covered the log when this leader began
+	failedReads         atomic.Int64 // of consumers, including those that did not go to the disk: see readsAround
 	isolated            atomic.Bool  // acks=all is rejected; see Manager.Isolate
 	// narrowsBy is the partition epoch by which it is known what became of the last request for an ISR in one place. The
 	// manager's applying guards it.

@@ -189,7 +189,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		upTo = result.LastStableOffset
 	}
 	recheck := f.Partition.isOutsideISR(params.Follower)
-	read, err := f.Partition.readLocal(log, params, storage.ReadRequest{
+	read, aborted, err := f.Partition.readLocal(log, params, storage.ReadRequest{
 		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo, Tally: params.tally,
 		Recheck: recheck,
 	})
@@ -213,13 +213,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		result.counted = read.Size
 		return result, nil
 	}
-	if isolation == ReadCommitted && read.Size > 0 {
-		if result.Aborted, err = log.AbortedTransactions(f.Offset, read.NextOffset); err != nil {
-			read.Region.Release()
-			return failed(fmt.Errorf("aborted transactions of %s: %w", f.Partition.topicPartition, err)), nil
-		}
-	}
-	result.Region = read.Region
+	result.Region, result.Aborted = read.Region, aborted
 	if isBehind(read, min(upTo, result.HighWatermark)) {
 		result.Heavy = m.options.Heavy
 	}
@@ -239,13 +233,18 @@ func outOfRange(log *storage.Log, params *FetchParams) kafka.Errno {
 
 // readLocal returns storage.ErrNotLocal for all offsets that the reader has to get from the bucket.
 func (p *Partition) readLocal(log *storage.Log, params *FetchParams, req storage.ReadRequest) (
-	storage.ReadResult, error,
+	read storage.ReadResult, aborted []storage.AbortedTransaction, err error,
 ) {
-	read, err := p.readUnlessErased(log, req)
+	read, err = p.readUnlessErased(log, req)
+	if err == nil && params.Follower == nil && params.Isolation == ReadCommitted && req.Tally == nil && read.Size > 0 {
+		if aborted, err = log.AbortedTransactions(req.Offset, read.NextOffset); err != nil {
+			read.Region.Release()
+		}
+	}
 	if err != nil && params.Follower == nil && p.readsAround(req.Offset, err) {
 		err = storage.ErrNotLocal
 	}
-	return read, err
+	return read, aborted, err
 }
 
 // readLocal reads what is in memory, if somebody else reads what is not.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -14,10 +15,10 @@ import (
 
 // checkMode says how bytes are checked.
 type checkMode struct {
-	always     bool // even those that were written or checked recently
-	resident   bool // fail with vfs.ErrNotResident instead of waiting for the disk
-	background bool // yield to live traffic
-	widened    bool // the range was extended to the predecessor of its first batch
+	always     bool        // even those that were written or checked recently
+	resident   bool        // fail with vfs.ErrNotResident instead of waiting for the disk
+	background bool        // yield to live traffic
+	first      *firstScrub // is told of each batch; it may be nil
 }
 
 // checkRested checks the batches at the positions [from, to) that are not trusted. The view must be acquired.
@@ -28,7 +29,7 @@ func (v *segmentView) checkRested(from, to int64, mode checkMode) error {
 	if from >= to || breakage.ServeUnchecked {
 		return nil
 	}
-	end, err := v.check(from, to, mode)
+	from, end, err := v.check(from, to, mode)
 	if err == nil {
 		v.segment.trust(from, end)
 	}
@@ -50,9 +51,34 @@ func (v *segmentView) acquireChecked() error {
 	})
 }
 
-// check verifies the batches that start at the positions [from, to), and returns where they end. A checksum covers
-// neither the base offset nor the leader epoch, so these must fit the next batch, the index and the segment's end.
-func (v *segmentView) check(from, to int64, mode checkMode) (end int64, err error) {
+// errDoubtful means that only the sums of the headers can tell whether a batch is right.
+var errDoubtful = errors.New("the batch has an unexpected leader epoch")
+
+// errHeaderSum is the reason of a CorruptError.
+var errHeaderSum = errors.New("the base offset or leader epoch of a batch after this position has changed")
+
+// check verifies at least the batches that start at the positions [from, to), and returns the range that it has covered.
+func (v *segmentView) check(from, to int64, mode checkMode) (start, end int64, err error) {
+	if v.headers.unknown || !v.headers.gaps {
+		order := v.order()
+		if !v.headers.unknown {
+			order.epochs = v.epochs
+		}
+		if end, err = v.walk(from, to, mode, &order); !errors.Is(err, errDoubtful) {
+			return from, end, err
+		}
+	}
+	first, last := v.headers.around(from, to, v.size)
+	start, order := int64(first.position), v.order()
+	if end, err = v.walk(start, int64(last.position), mode, &order); err == nil && order.sum != last.sum-first.sum {
+		err = &CorruptError{File: v.file.Name(), Position: start, Err: errHeaderSum}
+	}
+	return start, end, err
+}
+
+// walk verifies the checksums of the batches that start at the positions [from, to), and returns where they end. Their
+// offsets must fit the next batch, the index and the segment's end.
+func (v *segmentView) walk(from, to int64, mode checkMode, order *batchOrder) (end int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	env, file := v.segment.env, v.file
@@ -63,7 +89,6 @@ func (v *segmentView) check(from, to int64, mode checkMode) (end int64, err erro
 	defer env.put(scan)
 	scan.reset(file, from, v.size)
 	scan.resident, scan.wanted = mode.resident, to+record.HeaderSize
-	order := v.order()
 	index := v.offsets[offsetEntrySize*sort.Search(len(v.offsets)/offsetEntrySize, func(i int) bool {
 		return int64(offsetEntryAt(v.offsets, i).position) >= from
 	}):]
@@ -75,15 +100,14 @@ func (v *segmentView) check(from, to int64, mode checkMode) (end int64, err erro
 		if err := order.add(header, position); err != nil {
 			return position, scan.corrupt(position, err)
 		}
-		if position == from && from > 0 && !mode.widened && order.contradicts(order.previous) {
-			before, _ := findPosition(v.offsets, from-1)
-			mode.widened = true
-			return v.check(int64(before.position), to, mode)
-		}
 		if position >= to {
 			return position, nil
 		}
-		own := offsetEntry{relative: v.segment.relative(header.LastOffset()), position: int32(position)}
+		batch := newNote(header)
+		if order.sum += headerTerm(batch.baseOffset, batch.epoch); mode.first != nil {
+			mode.first.add(v, batch, position)
+		}
+		own := offsetEntry{relative: v.segment.relative(batch.lastOffset), position: int32(position)}
 		if err := scan.verify(header, position); err != nil {
 			return position, err
 		}
@@ -102,36 +126,30 @@ type batchOrder struct {
 	epochs          epochs.History // of the log; nil if they are not compared
 
 	nextOffset int64
-	previous   epochs.Start // the leader epoch and base offset of the previous batch
-	begun      bool
+	epoch      kafka.LeaderEpoch
+	sum        uint32 // of the batches that walk has verified
 }
 
-func (v *segmentView) order() batchOrder {
-	return batchOrder{size: v.size, endOffset: v.endOffset, epochs: v.epochs, nextOffset: v.segment.baseOffset}
+func (v *segmentView) order() batchOrder { return v.segment.order(v.size, v.endOffset) }
+
+func (s *segment) order(size, endOffset int64) batchOrder {
+	return batchOrder{size: size, endOffset: endOffset, nextOffset: s.baseOffset, epoch: kafka.NoLeaderEpoch}
 }
 
 func (o *batchOrder) add(header record.Batch, position int64) error {
-	batch := epochs.Start{Epoch: header.LeaderEpoch(), StartOffset: header.BaseOffset()}
-	next, isLast := header.NextOffset(), position+int64(header.Size()) == o.size
-	switch {
-	case batch.StartOffset < o.nextOffset:
-		return fmt.Errorf("offset %d after %d", batch.StartOffset, o.nextOffset)
+	base, next, epoch := header.BaseOffset(), header.NextOffset(), header.LeaderEpoch()
+	switch isLast := position+int64(header.Size()) == o.size; {
+	case base < o.nextOffset:
+		return fmt.Errorf("offset %d after %d", base, o.nextOffset)
 	case next > o.endOffset || isLast && next != o.endOffset:
 		return fmt.Errorf("the batch ends at offset %d, and the segment at %d", next, o.endOffset)
-	case o.begun && batch.Epoch < o.previous.Epoch:
-		return fmt.Errorf("leader epoch %d after %d", batch.Epoch, o.previous.Epoch)
-	// Neighbours with the same epoch confirm each other, whatever the epoch file says.
-	case o.begun && batch.Epoch > o.previous.Epoch && (o.contradicts(batch) || o.contradicts(o.previous)),
-		position == 0 && isLast && o.contradicts(batch):
-		return fmt.Errorf("the leader epochs at offset %d do not match %s", batch.StartOffset, epochFileName)
+	case epoch < o.epoch:
+		return fmt.Errorf("leader epoch %d after %d", epoch, o.epoch)
+	case o.epochs != nil && o.epochs.At(base) != epoch: // the epoch file has no checksum either
+		return errDoubtful
 	}
-	o.nextOffset, o.previous, o.begun = next, batch, true
+	o.nextOffset, o.epoch = next, epoch
 	return nil
-}
-
-func (o *batchOrder) contradicts(batch epochs.Start) bool {
-	known := o.epochs.At(batch.StartOffset)
-	return known != kafka.NoLeaderEpoch && known != batch.Epoch
 }
 
 // endOfSearch returns the position up to which a search has relied on the batches. err is that of the search.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -192,9 +193,11 @@ func TestCheckRebuildsAWrongIndexOfAnEarlierRelease(t *testing.T) {
 
 func TestCheckStateKeepsItsFormat(t *testing.T) {
 	state := checkState{Size: 2, EndOffset: 3, CheckedAt: foundCorrupt, IndexCRC: 4}
+	state.Headers = headerSums{total: 5, gaps: true, marks: []headerMark{{6, 7}}}
 	data := state.append(nil)
-	const want = "01" + "0000000000000002" + "0000000000000003" + "ffffffffffffffff" + "00000004"
-	if fmt.Sprintf("%x", data) != want || *parseCheckState(data) != state {
+	const want = "01" + "0000000000000002" + "0000000000000003" + "ffffffffffffffff" + "00000004" + "0000000501" +
+		"0000000600000007"
+	if fmt.Sprintf("%x", data) != want || !reflect.DeepEqual(*parseCheckState(data), state) {
 		t.Errorf("%x is parsed as %+v", data, parseCheckState(data))
 	}
 }

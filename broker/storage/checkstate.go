@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/firnlog/firn/broker/record"
 )
@@ -17,10 +18,12 @@ type checkState struct {
 	Size, EndOffset int64 // of the segment that it describes
 	CheckedAt       int64 // when the segment was sealed or last scrubbed, in ms; foundCorrupt if that has failed
 	IndexCRC        uint32
+	Headers         headerSums
 }
 
 const (
-	checkStateSize = 1 + 3*8 + 4
+	checkStateSize = 1 + 3*8 + 2*4 + 1 // without the marks
+	headerMarkSize = 8
 	foundCorrupt   = -1
 )
 
@@ -29,18 +32,31 @@ func (c *checkState) append(dst []byte) []byte {
 	for _, field := range []int64{c.Size, c.EndOffset, c.CheckedAt} {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(field))
 	}
-	return binary.BigEndian.AppendUint32(dst, c.IndexCRC)
+	dst = append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, c.IndexCRC), c.Headers.total), 0)
+	if c.Headers.gaps {
+		dst[len(dst)-1] = 1
+	}
+	for _, mark := range c.Headers.marks {
+		dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, uint32(mark.position)), mark.sum)
+	}
+	return dst
 }
 
 // parseCheckState returns nil for another version. The scrub then replaces it.
 func parseCheckState(data []byte) *checkState {
-	if len(data) != checkStateSize || data[0] != storeVersion {
+	if len(data) < checkStateSize || (len(data)-checkStateSize)%headerMarkSize != 0 || data[0] != storeVersion {
 		return nil
 	}
 	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[1+8*i:])) }
-	return &checkState{
+	c := &checkState{
 		Size: field(0), EndOffset: field(1), CheckedAt: field(2), IndexCRC: binary.BigEndian.Uint32(data[25:]),
+		Headers: headerSums{total: binary.BigEndian.Uint32(data[29:]), gaps: data[33] == 1},
 	}
+	for mark := range slices.Chunk(data[checkStateSize:], headerMarkSize) {
+		c.Headers.marks = append(c.Headers.marks,
+			headerMark{position: int32(binary.BigEndian.Uint32(mark)), sum: binary.BigEndian.Uint32(mark[4:])})
+	}
+	return c
 }
 
 // indexCRC returns the checksum of a segment's indexes, which may be mapped.
@@ -50,16 +66,18 @@ func indexCRC(offsets, times, aborted []byte) (crc uint32, err error) {
 	return record.UpdateCRC(record.UpdateCRC(record.UpdateCRC(0, offsets), times), aborted), nil
 }
 
-// noteIndexes records the indexes that have been written to the segment's files.
-func (s *segment) noteIndexes(indexes *memoryIndexes) {
-	crc, _ := indexCRC(indexes.offsets, indexes.times, indexes.aborted) // they are not mapped
-	s.noteChecked(crc)
+// noteIndexes records the indexes that have been written to the segment's files: its own, or rebuilt ones.
+func (s *segment) noteIndexes(of *segment) {
+	if !of.headers.unknown {
+		crc, _ := indexCRC(of.indexes.offsets, of.indexes.times, of.indexes.aborted) // they are not mapped
+		s.noteChecked(crc, of.headers)
+	}
 }
 
 // noteChecked needs Log.mu unless the segment is sealed.
-func (s *segment) noteChecked(indexCRC uint32) {
+func (s *segment) noteChecked(indexCRC uint32, headers headerSums) {
 	s.setCheckState(checkState{
-		Size: s.state.Size, EndOffset: s.state.EndOffset, CheckedAt: s.log.NowMs(), IndexCRC: indexCRC,
+		Size: s.state.Size, EndOffset: s.state.EndOffset, CheckedAt: s.log.NowMs(), IndexCRC: indexCRC, Headers: headers,
 	})
 }
 
@@ -108,6 +126,9 @@ func (v *segmentView) checkIndexes(maps *indexMaps) error {
 // mismatch returns the error for a batch that contradicts the index. The batch is wrong if the index is known to be
 // intact.
 func (v *segmentView) mismatch(position int64) error {
+	if v.headers.unknown {
+		return errIndexMismatch
+	}
 	if v.maps != nil {
 		crc, err := indexCRC(v.offsets, v.times, v.aborted)
 		if saved := v.segment.checked.Load(); err != nil || saved == nil || saved.IndexCRC != crc {

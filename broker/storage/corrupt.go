@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"syscall"
+	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
@@ -44,7 +46,7 @@ func (l *Log) DamagedSegments() (damaged []Damaged) {
 	if !l.suspect.Load() {
 		return nil
 	}
-	failedReads, segments := l.failedReads.Load(), l.currentSegments()
+	segments := l.currentSegments()
 	for i, s := range segments {
 		one := Damaged{Partition: l.topicPartition, BaseOffset: s.baseOffset, EndOffset: l.EndOffset(), Active: true}
 		if i+1 < len(segments) {
@@ -53,9 +55,6 @@ func (l *Log) DamagedSegments() (damaged []Damaged) {
 		if one.Err = s.fault(); one.Err != nil {
 			damaged = append(damaged, one)
 		}
-	}
-	if damaged == nil {
-		l.failedReads.CompareAndSwap(failedReads, 0)
 	}
 	return damaged
 }
@@ -74,7 +73,7 @@ func (s *segment) fault() error {
 	return nil
 }
 
-// FailedReads counts the reads that have failed at the damaged segments. It is 0 while only the scrub has met them.
+// FailedReads counts the reads that have failed at damaged segments, without those of the scrub.
 func (l *Log) FailedReads() int64 { return l.failedReads.Load() }
 
 // HasRoomForCopy reports whether the log's files can stay while it is replicated again.
@@ -119,9 +118,7 @@ func (l *Log) readError(s *segment, err error) error {
 	case isBadIndex(err):
 		s.dropMaps(s.maps.Load()) // for the caller's retry
 	case l.noteDamage(s, err):
-		if l.failedReads.Add(1) == 1 {
-			l.reportDamage()
-		}
+		l.failedReads.Add(1)
 	case errors.As(err, &rebuild):
 		err = l.dir().judge(err)
 	}
@@ -132,6 +129,9 @@ func (l *Log) readError(s *segment, err error) error {
 // neither uploaded nor compacted as it is, and each read of it is checked.
 func (l *Log) noteDamage(s *segment, err error) bool {
 	corrupt, isCorrupt := errors.AsType[*CorruptError](err)
+	if !isCorrupt && errors.Is(err, syscall.EIO) && s.staysUnreadable() {
+		corrupt, isCorrupt = &CorruptError{File: s.path(logSuffix), Err: err}, true
+	}
 	switch {
 	case !isCorrupt && !errors.Is(err, fs.ErrNotExist):
 		return false
@@ -149,6 +149,16 @@ func (l *Log) noteDamage(s *segment, err error) bool {
 	l.env.metrics.corruptSegments.Inc()
 	l.reportDamage()
 	return true
+}
+
+// unreadableAfter is the time between two I/O errors of a segment from which on it counts as corrupt.
+const unreadableAfter = 10 * time.Second
+
+// staysUnreadable counts an I/O error, and reports whether the first one since the last scrub is old enough.
+func (s *segment) staysUnreadable() bool {
+	now := int64(s.env.uptime()) + 1
+	s.unreadableSince.CompareAndSwap(0, now)
+	return now-s.unreadableSince.Load() >= int64(unreadableAfter)
 }
 
 func (l *Log) reportDamage() {

@@ -278,7 +278,7 @@ func (l *Log) noteFlushed(part flushSegment) {
 	if !part.sealed || part.segment.indexes == nil {
 		return
 	}
-	part.segment.noteIndexes(part.segment.indexes)
+	part.segment.noteIndexes(part.segment)
 	part.segment.indexes = nil
 	if part.segment.file != nil {
 		part.segment.file = nil

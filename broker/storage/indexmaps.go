@@ -156,7 +156,7 @@ func (s *segment) remakeIndexes(reason error) error {
 	s.offsetEntries.Store(rebuilt.offsetEntries.Load())
 	s.timeEntries.Store(rebuilt.timeEntries.Load())
 	s.abortedEntries.Store(rebuilt.abortedEntries.Load())
-	s.noteIndexes(rebuilt.indexes)
+	s.noteIndexes(rebuilt)
 	s.env.indexRebuilt(s, reason)
 	return nil
 }
@@ -180,11 +180,11 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 	scan := s.env.bigScan()
 	defer s.env.put(scan)
 	scan.reset(file, 0, s.state.Size)
-	order := batchOrder{size: s.state.Size, endOffset: s.state.EndOffset, nextOffset: s.baseOffset}
+	order := s.order(s.state.Size, s.state.EndOffset)
 	for {
 		header, position, err := scan.next()
 		if err == io.EOF {
-			return rebuilt, nil
+			break
 		}
 		if err != nil {
 			return nil, err
@@ -198,6 +198,10 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 		}
 		rebuilt.note(note)
 	}
+	if saved := s.checked.Load(); saved != nil && saved.Headers.total != rebuilt.headers.total {
+		return nil, &CorruptError{File: s.path(logSuffix), Err: errHeaderSum}
+	}
+	return rebuilt, nil
 }
 
 // faultError is a memory fault in a map: the disk failed, or somebody cut the file.

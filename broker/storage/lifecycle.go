@@ -50,6 +50,9 @@ func (l *Log) writeCheckpoint() error {
 	saveCheckpoint, saveState := now != l.saved, state != l.savedActive && state.Size > 0
 	l.mu.Unlock()
 
+	if err := l.saveCheckStates(); err != nil {
+		return err
+	}
 	if saveState {
 		if err := l.env.store.Set(l.keys.at(segmentKind, active.baseOffset), state.append(nil)); err != nil {
 			return fmt.Errorf("save a segment of %s: %w", l.topicPartition, err)
@@ -64,7 +67,7 @@ func (l *Log) writeCheckpoint() error {
 	if saveState || saveCheckpoint {
 		l.env.unsynced.Store(true)
 	}
-	return l.saveCheckStates()
+	return nil
 }
 
 func (l *Log) expireProducers(now int64) {
@@ -92,8 +95,8 @@ func (l *Log) close() error {
 		// nothing and need not be written.
 		active.noteTime()
 	}
-	if active := l.active(); len(active.indexes.times)+len(active.indexes.offsets)+len(active.indexes.aborted) > 0 {
-		active.noteIndexes(active.indexes)
+	if active := l.active(); active.state.Size > 0 {
+		active.noteIndexes(active)
 	}
 	l.mu.Unlock()
 	err := l.flush()

@@ -118,6 +118,7 @@ type segmentView struct {
 	logEnd    int64
 	newest    batchPlace // the last batch, if it is known; else it has no size
 	epochs    epochs.History
+	headers   headerSums
 
 	file    vfs.File // acquired
 	offsets []byte
@@ -186,6 +187,10 @@ func (l *Log) viewOf(at int) segmentView {
 		nextBase:  -1,
 		logEnd:    l.endOffset.Load(),
 		epochs:    l.epochs.entries,
+		headers:   found.headers,
+	}
+	if saved := found.checked.Load(); found.headers.unknown && saved != nil {
+		view.headers = saved.Headers
 	}
 	if l.newest.in == found && l.newest.end() == view.size {
 		view.newest = l.newest.batchPlace
@@ -250,14 +255,16 @@ func (v *segmentView) read(req ReadRequest, offset int64, resident bool) (result
 	return result, err
 }
 
-// withIndexes repeats a lookup with rebuilt indexes if it finds them wrong.
+// withIndexes repeats a lookup with rebuilt indexes if it finds them wrong. An active segment is searched without its
+// offset index instead.
 func (v *segmentView) withIndexes(lookup func() error) error {
-	err := lookup()
-	if isBadIndex(err) && v.maps != nil {
-		v.distrustIndexes()
-		err = lookup()
+	if err := lookup(); !isBadIndex(err) {
+		return err
 	}
-	return err
+	if v.offsets = nil; v.maps != nil {
+		v.distrustIndexes()
+	}
+	return lookup()
 }
 
 func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (ReadResult, error) {

@@ -77,7 +77,7 @@ func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 	if err != nil {
 		return err
 	}
-	if err := r.openSegments(files); err != nil {
+	if err := r.openSegments(r.withMissing(files)); err != nil {
 		r.abandon()
 		return err
 	}

@@ -9,11 +9,12 @@ func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *
 	l, isLast := r.log, len(following) == 0
 	s := l.newSegment(file.baseOffset)
 	state, trusted := r.trust(file, isLast)
-	resized := !trusted && !isLast && r.isUploaded(state, following[0].baseOffset)
+	resized := !trusted && !isLast && r.isUploaded(state) && state.NextBaseOffset <= following[0].baseOffset
 	if (trusted || resized) && r.scanned == len(r.opened) {
-		s.state = state
+		s.state, s.headers.unknown = state, state.Size > 0
 		if saved := r.checks[s.baseOffset]; saved != nil && saved.Size == state.Size && saved.EndOffset == state.EndOffset {
 			s.checked.Store(saved)
+			s.headers = saved.Headers
 		}
 		if resized {
 			l.noteDamage(s, s.checkSize(file.size))
@@ -42,9 +43,26 @@ func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
 	return state, known && state.Size == file.size && (r.clean || flushed)
 }
 
+// withMissing adds the uploaded segments whose files are missing between others, as empty files. The segments before
+// them then stay until their objects are verified.
+func (r *recovery) withMissing(files []segmentFile) []segmentFile {
+	for i := 0; i+1 < len(files); i++ {
+		state := r.states[files[i].baseOffset]
+		next := state.NextBaseOffset
+		if !r.isUploaded(state) {
+			break
+		}
+		if missing := r.states[next]; next < files[i+1].baseOffset && missing.Size > 0 &&
+			missing.NextBaseOffset <= files[i+1].baseOffset && r.isUploaded(missing) {
+			files = slices.Insert(files, i+1, segmentFile{baseOffset: next})
+		}
+	}
+	return files
+}
+
 // isUploaded reports whether the bucket has the records of a sealed segment, so that the log can serve without it.
-func (r *recovery) isUploaded(state segmentState, nextBase int64) bool {
-	return state.Sealed && state.NextBaseOffset == nextBase && nextBase <= min(r.saved.FlushedOffset, r.log.remoteEnd())
+func (r *recovery) isUploaded(state segmentState) bool {
+	return state.Sealed && state.NextBaseOffset <= min(r.saved.FlushedOffset, r.log.remoteEnd())
 }
 
 // openActive makes the last segment of a clean log writable. Its file is opened by the first append. Its indexes are

@@ -169,6 +169,10 @@ func (w *Rewrite) CommitIf(wanted func() bool) error {
 	w.over = true // from here on it is finished, by this start or by the next
 	err := l.env.store.Set(l.keys.at(rewriteKind, w.into.baseOffset), noted.append(nil))
 	if err == nil {
+		w.into.noteIndexes(w.into)
+		err = l.env.store.Set(l.keys.at(checkKind, w.into.baseOffset), w.into.checked.Load().append(nil))
+	}
+	if err == nil {
 		err = l.env.syncStore()
 	}
 	if err != nil { // nobody knows whether the note is there: the files stay for the next start to tell
@@ -265,7 +269,6 @@ func (w *Rewrite) swap() error {
 func (w *Rewrite) settle() {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
-	w.into.noteIndexes(w.into.indexes)
 	w.into.trust(0, w.into.state.Size)
 	w.into.indexes = nil
 	w.into.Release()

@@ -11,16 +11,11 @@ import (
 
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/vfs"
 )
 
 const (
-	// scrubStep is how much is checked at a time. No file stays open between steps, so that deletions free their space.
-	scrubStep = 4 << 20
 	// minScrubRate, in bytes a second, lets a small broker finish early.
 	minScrubRate = 1 << 20
-	// scrubRetryDelay separates the two I/O errors after which a segment counts as corrupt.
-	scrubRetryDelay = 10 * time.Second
 	// maxScrubFindings bounds the list in a ScrubStatus.
 	maxScrubFindings = 100
 )
@@ -179,7 +174,7 @@ func (s *ScrubStatus) add(found Damaged) {
 
 // run returns nil if the segment is intact or no longer exists. It calls pause before each step.
 func (j *scrubJob) run(ctx context.Context, pause func(bytes int64)) error {
-	l := j.log
+	l, repeated := j.log, false
 	for {
 		view, err := l.sealedView(j.baseOffset)
 		if err != nil {
@@ -191,81 +186,14 @@ func (j *scrubJob) run(ctx context.Context, pause func(bytes int64)) error {
 		if !l.has(view.segment) || errors.Is(err, errSegmentRemoved) {
 			continue
 		}
-		if !l.noteDamage(view.segment, err) {
-			l.env.logger.Warn("failed to scrub a segment", "segment", view.segment.path(logSuffix), "err", err)
-		}
-		return err
-	}
-}
-
-// scrub checks a sealed segment, and rebuilds its indexes if they are wrong.
-func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error {
-	s := v.segment
-	known := s.damage.Load()
-	if err := v.checkFiles(); err != nil {
-		return err
-	}
-	var position int64
-	var crc uint32
-	step := func() (err error) {
-		if err := v.open(); err != nil {
+		if l.noteDamage(view.segment, err) {
 			return err
 		}
-		defer v.release()
-		if position, err = v.checkOnDisk(position, min(position+scrubStep, v.size)); err == nil && position == v.size {
-			crc, err = indexCRC(v.offsets, v.times, v.aborted)
+		if errors.Is(err, syscall.EIO) && !repeated && retry.Sleep(ctx, unreadableAfter) == nil {
+			repeated = true
+			continue
 		}
+		l.env.logger.Warn("failed to scrub a segment", "segment", view.segment.path(logSuffix), "err", err)
 		return err
 	}
-	for done := false; !done; done = position == v.size {
-		if pause(min(scrubStep, v.size-position)); ctx.Err() != nil {
-			return ctx.Err()
-		}
-		err := v.withIndexes(step)
-		if errors.Is(err, syscall.EIO) && retry.Sleep(ctx, scrubRetryDelay) == nil {
-			if err = v.withIndexes(step); errors.Is(err, syscall.EIO) {
-				err = &CorruptError{File: s.path(logSuffix), Position: position, Err: err}
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if known != nil && s.damage.CompareAndSwap(known, nil) {
-		s.env.logger.Info("a corrupt segment is intact again", "segment", s.path(logSuffix))
-	}
-	if saved := s.checked.Load(); saved != nil && v.maps != nil {
-		crc = saved.IndexCRC // the files may have changed since they were compared with it
-	}
-	s.noteChecked(crc)
-	return nil
-}
-
-// checkFiles looks at the segment's files by name, because an open file or a map outlives their removal.
-func (v *segmentView) checkFiles() error {
-	s := v.segment
-	info, err := s.env.fs.Stat(s.path(logSuffix))
-	if err != nil {
-		return err
-	}
-	if v.maps != nil {
-		if maps, err := s.mapIndexes(); err == nil {
-			_ = maps.Close() // it was only read
-		} else if !vfs.Shortage(err) && s.log.has(s) {
-			v.distrustIndexes()
-		}
-	}
-	return s.checkSize(info.Size())
-}
-
-// checkOnDisk is check for the bytes on the disk, and leaves them out of the page cache. It makes an exception of bytes
-// that were written or read recently, because consumers need those in memory.
-func (v *segmentView) checkOnDisk(from, to int64) (end int64, err error) {
-	if first, last := v.segment.untrusted(from, to); first < last {
-		vfs.Evict(v.file, first, last-first)
-		defer vfs.Evict(v.file, first, last-first)
-	}
-	end, err = v.check(from, to, checkMode{background: true})
-	v.segment.env.metrics.scrubbedBytes.Add(float64(max(0, end-from)))
-	return max(from, end), err
 }

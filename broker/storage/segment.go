@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -18,17 +19,18 @@ type segment struct {
 	data       resource[vfs.File] // in env.files; the log holds a reference while something in it is unflushed
 	writable   atomic.Bool        // the data file is opened for writing, too: the segment is active
 	// maps are the indexes of a sealed segment, in env.maps. Finding them wrong replaces the resource.
-	maps           atomic.Pointer[resource[*indexMaps]]
-	offsetEntries  atomic.Int32 // in the index files of a sealed segment
-	timeEntries    atomic.Int32
-	abortedEntries atomic.Int32
-	rebuildIndexes atomic.Bool // the index files were found wrong
-	indexInterval  int32       // index.interval.bytes when the segment was made or opened
-	trusted        trustedSpans
-	checked        atomic.Pointer[checkState] // nil until its indexes are written, or scrubbed if an earlier release wrote them
-	checkUnsaved   atomic.Bool
-	damage         atomic.Pointer[CorruptError]
-	missing        atomic.Bool // its file was not found; somebody may put it back
+	maps            atomic.Pointer[resource[*indexMaps]]
+	offsetEntries   atomic.Int32 // in the index files of a sealed segment
+	timeEntries     atomic.Int32
+	abortedEntries  atomic.Int32
+	rebuildIndexes  atomic.Bool // the index files were found wrong
+	indexInterval   int32       // index.interval.bytes when the segment was made or opened
+	trusted         trustedSpans
+	checked         atomic.Pointer[checkState] // nil until its indexes are written, or scrubbed if an earlier release wrote them
+	checkUnsaved    atomic.Bool
+	damage          atomic.Pointer[CorruptError]
+	missing         atomic.Bool  // its file was not found; somebody may put it back
+	unreadableSince atomic.Int64 // see staysUnreadable
 	// What lies between them was found at the start and may be in memory only: see writeAgain. Who flushes the log, or
 	// cuts it, may use them.
 	doubtfulFrom, doubtfulTo int64
@@ -39,8 +41,9 @@ type segment struct {
 	file     vfs.File // open for writing while something in it is unflushed, else nil
 	state    segmentState
 	indexes  *memoryIndexes // nil once a sealed segment's indexes are on disk
-	entrySum int64          // bytes since the last index entry
-	recent   *recentPlaces  // nil until a tally has searched the segment
+	headers  headerSums
+	entrySum int64         // bytes since the last index entry
+	recent   *recentPlaces // nil until a tally has searched the segment
 	// guessed says that the state has the last offset of a batch for that of the record with the largest timestamp.
 	guessed bool
 }
@@ -146,6 +149,7 @@ type noted struct {
 	size               int64
 	baseOffset         int64
 	lastOffset         int64
+	epoch              kafka.LeaderEpoch
 	maxTimestamp       int64
 	maxTimestampOffset int64 // of the first record with it; the last offset where nobody has looked
 	guessed            bool  // nobody has looked
@@ -155,6 +159,7 @@ func newNote(header record.Batch) noted {
 	return noted{
 		size:               int64(header.Size()),
 		baseOffset:         header.BaseOffset(),
+		epoch:              header.LeaderEpoch(),
 		lastOffset:         header.LastOffset(),
 		maxTimestamp:       timestampOf(header),
 		maxTimestampOffset: header.LastOffset(),
@@ -175,6 +180,7 @@ func timestampOf(header record.Batch) int64 {
 // share, so that a rebuilt index is the same as one written on the way.
 func (s *segment) note(batch noted) {
 	position := s.state.Size
+	s.headers.add(batch, position, s.state.EndOffset)
 	if position == 0 {
 		s.state.FirstTimestamp = batch.maxTimestamp
 	}

@@ -113,6 +113,7 @@ func (f *future) takeOver() error {
 func (l *Log) successor(s *segment, c *segmentCopy) *segment {
 	next := l.newSegment(s.baseOffset)
 	next.state, next.entrySum, next.guessed, next.indexInterval = s.state, s.entrySum, s.guessed, s.indexInterval
+	next.headers = s.headers
 	next.writable.Store(s.writable.Load())
 	next.offsetEntries.Store(s.offsetEntries.Load())
 	next.timeEntries.Store(s.timeEntries.Load())

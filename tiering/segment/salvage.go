@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Salvage is New for a local segment that is corrupt. The object has the intact batches that reach into the tail's
@@ -28,8 +29,9 @@ type salvager struct {
 
 	window   []byte // a part of the data
 	windowAt int64
-	next     int64 // the offset after the last intact batch
-	skipped  bool  // bytes were skipped since that batch
+	next     int64             // the offset after the last intact batch
+	epoch    kafka.LeaderEpoch // of that batch
+	skipped  bool              // bytes were skipped since that batch
 
 	kept    pieces
 	indexes Indexes
@@ -54,6 +56,11 @@ func (s *salvager) run() error {
 		}
 		if found, err = s.isInOrder(position, header); err != nil {
 			return err
+		}
+		if found {
+			if found, err = s.hasEpoch(position, header); err != nil {
+				return err
+			}
 		}
 		if found {
 			s.keep(position, header)
@@ -143,7 +150,19 @@ func (s *salvager) isInOrder(position int64, header record.Batch) (bool, error) 
 	return !intact, err
 }
 
+// hasEpoch checks the leader epoch, which the checksum does not cover either. The log's history or a neighbour must
+// confirm it.
+func (s *salvager) hasEpoch(position int64, header record.Batch) (bool, error) {
+	epoch, known := header.LeaderEpoch(), s.tail.LeaderEpochs.At(header.BaseOffset())
+	if known == kafka.NoLeaderEpoch || epoch == known || s.next > s.tail.IndexBaseOffset && epoch == s.epoch {
+		return true, nil
+	}
+	following, found, err := s.header(position + int64(header.Size()))
+	return found && following.LeaderEpoch() == epoch, err
+}
+
 func (s *salvager) keep(position int64, header record.Batch) {
+	s.epoch = header.LeaderEpoch()
 	s.loseUpTo(header.BaseOffset())
 	if s.next = header.NextOffset(); s.next > s.tail.BaseOffset {
 		s.indexes.Add(header, s.kept.size, s.tail.IndexBaseOffset)

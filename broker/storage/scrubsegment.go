@@ -1,0 +1,130 @@
+package storage
+
+import (
+	"bytes"
+	"context"
+	"runtime/debug"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// scrubStep is how much is checked at a time. No file stays open between steps, so that deletions free their space.
+const scrubStep = headerBlockBytes
+
+// scrub checks a sealed segment, and rebuilds its indexes if they are wrong. It calls pause before each step.
+func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error {
+	s := v.segment
+	known := s.damage.Load()
+	if err := v.checkFiles(); err != nil {
+		return err
+	}
+	mode := checkMode{background: true}
+	if v.headers.unknown {
+		mode.first = &firstScrub{endOffset: s.baseOffset}
+	}
+	for position := int64(0); position < v.size; {
+		to := min((position/scrubStep+1)*scrubStep, v.size)
+		if pause(to - position); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err := v.whileOpen(func() error {
+			end, err := v.checkOnDisk(position, to, mode)
+			if err == nil {
+				position = end
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if s.unreadableSince.Store(0); known != nil && s.damage.CompareAndSwap(known, nil) {
+		s.env.logger.Info("a corrupt segment is intact again", "segment", s.path(logSuffix))
+	}
+	return v.whileOpen(func() error {
+		if saved := s.checked.Load(); saved != nil && saved.Size == v.size {
+			s.noteChecked(saved.IndexCRC, saved.Headers)
+		} else if mode.first != nil && v.maps != nil {
+			return v.adopt(mode.first)
+		}
+		return nil
+	})
+}
+
+func (v *segmentView) whileOpen(do func() error) error {
+	return v.withIndexes(func() error {
+		if err := v.open(); err != nil {
+			return err
+		}
+		defer v.release()
+		return do()
+	})
+}
+
+// checkFiles looks at the segment's files by name, because an open file or a map outlives their removal.
+func (v *segmentView) checkFiles() error {
+	s := v.segment
+	defer s.log.holdSegments()() // a rewritten segment is in service before its files have their names
+	if !s.log.has(s) {
+		return errSegmentRemoved
+	}
+	info, err := s.env.fs.Stat(s.path(logSuffix))
+	if err != nil {
+		return err
+	}
+	if v.maps != nil {
+		if maps, err := s.mapIndexes(); err == nil {
+			_ = maps.Close() // it was only read
+		} else if !vfs.Shortage(err) {
+			v.distrustIndexes()
+		}
+	}
+	return s.checkSize(info.Size())
+}
+
+// checkOnDisk is check for the bytes on the disk, and leaves them out of the page cache. It makes an exception of bytes
+// that were written or read recently, because consumers need those in memory.
+func (v *segmentView) checkOnDisk(from, to int64, mode checkMode) (end int64, err error) {
+	if first, last := v.segment.untrusted(from, to); first < last {
+		vfs.Evict(v.file, first, last-first)
+		defer vfs.Evict(v.file, first, last-first)
+	}
+	if _, end, err = v.check(from, to, mode); err == nil {
+		v.segment.env.metrics.scrubbedBytes.Add(float64(end - from))
+	}
+	return end, err
+}
+
+// firstScrub collects what an earlier release has not saved about a segment.
+type firstScrub struct {
+	headers     headerSums
+	endOffset   int64
+	timeEntries int // that the batches have confirmed
+}
+
+func (f *firstScrub) add(v *segmentView, batch noted, position int64) {
+	f.headers.add(batch, position, f.endOffset)
+	f.endOffset = batch.lastOffset + 1
+	own := timeEntry{timestamp: batch.maxTimestamp, relative: v.segment.relative(batch.lastOffset)}
+	if f.timeEntries < len(v.times)/timeEntrySize && timeEntryAt(v.times, f.timeEntries) == own {
+		f.timeEntries++
+	}
+}
+
+// adopt takes the checksum of an earlier release's indexes, if they match the batches.
+func (v *segmentView) adopt(found *firstScrub) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer recoverFault(&err)
+	rebuilt := v.segment.afresh()
+	if err := v.segment.findAborted(rebuilt); err != nil {
+		return err
+	}
+	if found.timeEntries != len(v.times)/timeEntrySize || !bytes.Equal(rebuilt.indexes.aborted, v.aborted) {
+		return errIndexMismatch
+	}
+	crc, err := indexCRC(v.offsets, v.times, v.aborted)
+	if err == nil {
+		v.segment.noteChecked(crc, found.headers)
+	}
+	return err
+}
