@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // salvageKeeps reports whether a directory of t-0 on one of some brokers, or an object, contains a text.
@@ -137,7 +138,7 @@ func TestACorruptSegmentDeletesNoLocalSegmentThatTheBucketLacks(t *testing.T) {
 func corruptWithoutRemoteCopies(t *testing.T, missing func(c *testbed.Cluster) []string) {
 	testbed.BesideController(t, nil, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1}, "t", testbed.Tiered(map[string]string{"local.retention.ms": "-2", "firn.remote.roll.ms": "2000"}))
-		c.SalvageBatches(0, 80)
+		sent := c.SalvageBatches(0, 80)
 		c.AwaitUploadOfT()
 		c.Sleep(3 * time.Minute)
 		c.Stop(1)
@@ -156,6 +157,7 @@ func corruptWithoutRemoteCopies(t *testing.T, missing func(c *testbed.Cluster) [
 		testbed.Must(t, vfs.WriteFileAtomic(files, name, data))
 		c.Begin(1)
 		c.Sleep(30 * time.Second)
+		c.Members[1].Bucket.SetRules(objectstore.Rule{When: testbed.SegmentPuts(), Then: objectstore.Refuse()}) // no repair
 		testbed.Must(t, c.Bucket.Delete(c.Ctx(), missing(c)...))
 		c.Sleep(5 * time.Minute)
 		if !salvageKeeps(c, "record 3", 1) {
@@ -168,6 +170,13 @@ func corruptWithoutRemoteCopies(t *testing.T, missing func(c *testbed.Cluster) [
 		if code := c.FetchAt(1, "", 0).ErrorCode; code != 0 || !salvageKeeps(c, "t-0 record 0", 1) {
 			t.Errorf("offset %d is corrupt; the only copy of the intact segments below it is deleted: a fetch of 0 returns %v",
 				offset, kerr.ErrorForCode(code))
+		}
+		if len(c.Segments()) > 0 { // each record has an intact copy, so both repairs succeed
+			c.Members[1].Bucket.SetRules()
+			c.Within(20*time.Minute, "the corrupt segment is dropped", func() bool {
+				return c.OffsetAt("t", 0, testbed.EarliestLocal) > offset
+			})
+			testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
 		}
 	})
 }

@@ -161,6 +161,9 @@ func TestErasureNamesWhatBlocksIt(t *testing.T) {
 		testbed.Try(metadata.Propose(e.Ctx(), command.PinSnapshot{Pin: pin})).OrFail(t)
 		key := e.segmentKeys()[0]
 		intact := e.object(key)
+		leader := e.Members[e.LeaderOf("t", 0)].Bucket
+		repairs := objectstore.And(testbed.SegmentPuts(), objectstore.KeyContains(key[:strings.LastIndex(key, "-")]))
+		leader.SetRules(objectstore.Rule{When: repairs, Then: objectstore.Refuse()})
 		e.PutObject(key, append([]byte("damage"), intact[6:]...))
 		if found := e.dryRun(keylist.Text, testbed.ErasedKey).Obstacles; len(found) != 1 {
 			t.Errorf("the dry run names %q", found)
@@ -176,6 +179,7 @@ func TestErasureNamesWhatBlocksIt(t *testing.T) {
 		}
 		e.Configure(4, "t", "firn.hold=true")
 		e.PutObject(key, intact)
+		leader.SetRules()
 		before := e.progress().Records
 		if e.expectBlocked("legal hold"); e.progress().Records != before {
 			t.Error("records were erased under the hold")
