@@ -24,6 +24,8 @@ type Segment struct {
 	// there are; 0 means one.
 	Parts    func() iter.Seq2[Segment, error]
 	Segments int64
+	// Oldest is a time in ms that none of the parts is older than.
+	Oldest int64
 }
 
 // PartitionState is a log at one moment.
@@ -168,7 +170,7 @@ func (c *cursor) take(segment Segment) (goes bool, err error) {
 		}
 		return true, nil
 	}
-	if segment.Parts == nil {
+	if segment.Parts == nil || !c.mayLoseParts(segment) {
 		return false, nil
 	}
 	for part, err := range segment.Parts() {
@@ -180,6 +182,13 @@ func (c *cursor) take(segment Segment) (goes bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+// mayLoseParts reports whether a limit can apply to any part of a segment. Listing the parts reads the bucket.
+func (c *cursor) mayLoseParts(segment Segment) bool {
+	limits := c.state.Limits
+	return !c.state.KeepsAll &&
+		(limits.Bytes != Unlimited && c.excess >= 0 || limits.Ms != Unlimited && c.now-segment.Oldest > limits.Ms)
 }
 
 // reason reports whether a segment goes, the oldest that is left, and why.

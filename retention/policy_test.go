@@ -404,3 +404,20 @@ func TestBytesInBothTiersCountOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestStartListsPartsOnlyIfALimitCanApply(t *testing.T) {
+	for limits, want := range map[Limits]bool{
+		{Ms: Unlimited, Bytes: Unlimited}: false, {Ms: 900, Bytes: 101}: false,
+		{Ms: 899, Bytes: Unlimited}: true, {Ms: Unlimited, Bytes: 99}: true,
+	} {
+		listed := false
+		history := Segment{EndOffset: 10, Bytes: 100, Oldest: 100, MaxTimestamp: 999, LastAppendedAt: 999}
+		history.Parts = func() iter.Seq2[Segment, error] {
+			return func(func(Segment, error) bool) { listed = true }
+		}
+		state := PartitionState{Tiered: true, Remote: []Segment{history}, RemoteEnd: 10, HighWatermark: 10, Limits: limits}
+		if _, _, err := Start(state, 1000); err != nil || listed != want {
+			t.Errorf("%+v: the parts are listed: %v, %v", limits, listed, err)
+		}
+	}
+}

@@ -160,6 +160,7 @@ func remotePart(ctx context.Context, tree *manifest.Tree, item command.Item) ret
 	if s.MinTimestamp < 0 { // some have no timestamps: then only their append times tell how old they are
 		part.MaxTimestamp = -1
 	}
+	part.Oldest = min(s.MinTimestamp, s.FirstAppendedAt)
 	part.Parts = func() iter.Seq2[retention.Segment, error] {
 		return func(yield func(retention.Segment, error) bool) {
 			inner, err := tree.Open(ctx, reference)
