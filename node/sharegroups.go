@@ -31,6 +31,8 @@ func RestoreShareGroup(ctx context.Context, n *Node, saved checkpoint.Group) err
 // lagCollectors returns the lag metrics of the groups that commit offsets, and those of share groups.
 func lagCollectors(b *base.Base, p *partitions) (offsets, shares *metrics.Collector) {
 	groups, limit := p.coordinators.Groups, b.Config.Metrics.MaxPartitions
-	return metrics.NewCollector(group.OffsetGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit),
-		metrics.NewShareCollector(group.ShareGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit)
+	lag := metrics.NewCollector(group.OffsetGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit)
+	shareLag := metrics.NewShareCollector(group.ShareGroups{Coordinator: groups}, p.replicas, p.reports.leaders, limit)
+	lag.Logger, shareLag.Logger = b.Logger, b.Logger
+	return lag, shareLag
 }

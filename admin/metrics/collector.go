@@ -1,7 +1,10 @@
 package metrics
 
 import (
+	"cmp"
+	"log/slog"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -51,6 +54,10 @@ type Bounds struct{ Start, HighWatermark int64 }
 // Each kind has at most firn.metrics.partitions.max series (MX-10); sums come first. Groups whose names differ only in
 // bytes that are not text appear as one, with the lowest of their offsets.
 type Collector struct {
+	// Logger, if it is set, warns once that series are left out.
+	Logger *slog.Logger
+	warned sync.Once
+
 	groups     Groups
 	partitions Partitions
 	leaders    Leaders
@@ -79,7 +86,7 @@ type position struct {
 // unreadSince is the timestamp at an offset.
 type unreadSince struct{ offset, timestamp int64 }
 
-// NewCollector makes a Collector. Each kind of metric ends where it would have more than maxSeries series.
+// NewCollector makes a Collector. Each kind of metric has at most maxSeries series.
 func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
 	description := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_consumergroup_"+name, help, append([]string{"consumergroup"}, labels...), nil)
@@ -129,25 +136,20 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	gauge := func(description *prometheus.Desc, value float64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(description, prometheus.GaugeValue, value, labels...)
 	}
-	members := map[string]int{}
-	if err := c.groups.EachGroup(func(group string, count int) { members[kafka.Text(group)] += count }); err == nil &&
-		len(members) <= c.maxSeries {
-		for group, count := range members {
-			gauge(c.members, float64(count), group)
+	lags := c.measure(time.Now())
+	sums := c.sum(lags)
+	for key, sum := range sums {
+		gauge(c.offsetSum, float64(sum.offset), key.group, key.topic)
+		gauge(c.lagSum, float64(sum.lag), key.group, key.topic)
+		if sum.aged {
+			gauge(c.maxSeconds, sum.age.Seconds(), key.group, key.topic)
 		}
 	}
-	lags := c.measure(time.Now())
-	sums := map[groupTopic]topicLag{}
-	for at, lag := range lags {
-		key := groupTopic{at.group, at.Topic}
-		sums[key] = sums[key].plus(lag)
-	}
-	if len(sums) <= c.maxSeries {
-		for key, sum := range sums {
-			gauge(c.offsetSum, float64(sum.offset), key.group, key.topic)
-			gauge(c.lagSum, float64(sum.lag), key.group, key.topic)
-			if sum.aged {
-				gauge(c.maxSeconds, sum.age.Seconds(), key.group, key.topic)
+	members := map[string]int{}
+	if err := c.groups.EachGroup(func(group string, count int) { members[kafka.Text(group)] += count }); err == nil {
+		for group, count := range members {
+			if _, shown := sums[groupTopic{group, allTopics}]; shown || len(members) <= c.maxSeries {
+				gauge(c.members, float64(count), group)
 			}
 		}
 	}
@@ -162,6 +164,35 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 			gauge(c.seconds, lag.age.Seconds(), at.group, at.Topic, partition)
 		}
 	}
+}
+
+// allTopics is the topic label of a sum over a group's topics. It is not a valid topic name.
+const allTopics = "*"
+
+// sum returns the lag of each group in each topic. If those are too many, it returns one sum for each group, or for the
+// groups with the largest lag.
+func (c *Collector) sum(lags map[groupPartition]topicLag) map[groupTopic]topicLag {
+	byTopic, byGroup := map[groupTopic]topicLag{}, map[groupTopic]topicLag{}
+	for at, lag := range lags {
+		one, all := groupTopic{at.group, at.Topic}, groupTopic{at.group, allTopics}
+		byTopic[one], byGroup[all] = byTopic[one].plus(lag), byGroup[all].plus(lag)
+	}
+	if len(byTopic) <= c.maxSeries {
+		return byTopic
+	}
+	if c.Logger != nil && c.maxSeries > 0 {
+		c.warned.Do(func() {
+			c.Logger.Warn("lag metrics are summed for each group, and limited to the groups with the largest lag; raise "+
+				"firn.metrics.partitions.max to get all", "series", len(byTopic), "limit", c.maxSeries)
+		})
+	}
+	ranked := slices.SortedFunc(maps.Keys(byGroup), func(a, b groupTopic) int {
+		return cmp.Or(cmp.Compare(byGroup[b].lag, byGroup[a].lag), cmp.Compare(a.group, b.group))
+	})
+	for _, key := range ranked[min(len(ranked), c.maxSeries):] {
+		delete(byGroup, key)
+	}
+	return byGroup
 }
 
 type groupTopic struct{ group, topic string }

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -192,6 +193,25 @@ func TestAGroupThatStandsStillCostsOneRead(t *testing.T) {
 		scrape(t, collector)
 		if partitions.reads != step.reads {
 			t.Errorf("at offset %d: %d reads, want %d", step.offset, partitions.reads, step.reads)
+		}
+	}
+}
+
+func TestLagOfTooManyTopicsIsSummedForEachGroup(t *testing.T) {
+	groups := &fixedGroups{members: map[string]int{"a": 1, "b": 1}, offsets: map[groupPartition]int64{}}
+	partitions := &fixedPartitions{bounds: map[kafka.TopicPartition][2]int64{}}
+	for _, tp := range []kafka.TopicPartition{{Topic: "t"}, {Topic: "u"}} {
+		groups.offsets[groupPartition{"a", tp}], groups.offsets[groupPartition{"b", tp}] = 9, 5
+		partitions.bounds[tp] = [2]int64{0, 10}
+	}
+	for bound, want := range map[int][]string{3: {"lag_sum a/* 2", "lag_sum b/* 10"}, 1: {"lag_sum b/* 10"}} {
+		var log strings.Builder
+		collector := NewCollector(groups, partitions, alone{}, bound)
+		collector.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		scrape(t, collector)
+		got := slices.DeleteFunc(scrape(t, collector), func(series string) bool { return !strings.HasPrefix(series, "lag_sum") })
+		if !slices.Equal(got, want) || strings.Count(log.String(), "WARN") != 1 {
+			t.Errorf("with a bound of %d: %q, and the log %s", bound, got, &log)
 		}
 	}
 }
