@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
+
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/repair"
+	"github.com/firnlog/firn/tiering/restore"
 )
 
 func newRepairer(b *base.Base, h *history, p *partitions) *repair.Repairer {
@@ -22,6 +25,17 @@ func newRepairer(b *base.Base, h *history, p *partitions) *repair.Repairer {
 	})
 	h.verifier.OnRequest(repairer.Recheck)
 	return repairer
+}
+
+// newRecall returns what a replica that starts at the remote end offset must do before it replicates.
+func newRecall(h *history, p *partitions) storage.Recall {
+	recall := restore.Recall(h.bucket, h.tier.Manifests())
+	return func(ctx context.Context, id kafka.TopicIDPartition, start int64) (*storage.RestoredLog, error) {
+		if err := p.repairer.ConfirmReassignment(ctx, id, start); err != nil {
+			return nil, err
+		}
+		return recall(ctx, id, start)
+	}
 }
 
 // diskShort returns a function that reports whether a log directory is about to reject writes.

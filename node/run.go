@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/restore"
 )
 
 // run starts the parts of all stages but the front, in this order; a stop goes back the same way. The logs come first:
@@ -15,7 +14,7 @@ func (n *Node) run() {
 	b.Logs.Subscribe(p.logEvents(h.tier))
 	parts.Run("logs", b.Logs.Run)
 	n.follow()
-	recall := restore.Recall(h.bucket, h.tier.Manifests())
+	recall := newRecall(h, p)
 	parts.Run("recalls", func(ctx context.Context) error { return b.Logs.RunRecalls(ctx, recall) })
 	p.directories.run(parts)
 	parts.Run("cold reads", p.replicas.Run)

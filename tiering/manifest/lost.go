@@ -78,7 +78,7 @@ func (t *Tree) lostOf(ctx context.Context, entry command.SegmentEntry) ([]segmen
 	if known := m.lookup(lostKey(entry.UploadID)); known != nil {
 		return known.lost, nil
 	}
-	tail, err := segment.ReadTail(ctx, m.options.Bucket, t.Key(entry).String(), entry.ObjectBytes, entry.TailBytes)
+	tail, err := t.ReadTail(ctx, m.options.Bucket, entry)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type Options struct {
 	ClusterID  kafka.UUID // of the cluster whose manifests they are
 	CacheBytes int64      // memory for trees and sealed objects
 	Registerer prometheus.Registerer
-	// ReadFailed is told of a manifest object that could not be loaded. It may be nil.
+	// ReadFailed is told of a manifest object or a tail that could not be loaded. It may be nil.
 	ReadFailed func(segment.Key, error)
 }
 

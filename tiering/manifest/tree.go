@@ -96,6 +96,15 @@ func (t *Tree) Check(ctx context.Context, reference command.Reference) error {
 	return err
 }
 
+// ReadTail reads the tail of a segment, and reports a failure to Options.ReadFailed.
+func (t *Tree) ReadTail(ctx context.Context, bucket segment.Getter, entry command.SegmentEntry) (*segment.Tail, error) {
+	tail, err := segment.ReadTail(ctx, bucket, t.Key(entry).String(), entry.ObjectBytes, entry.TailBytes)
+	if failed := t.manifests.options.ReadFailed; err != nil && failed != nil {
+		failed(t.Key(entry), err)
+	}
+	return tail, err
+}
+
 // Segments yields the segments that reach into [from, to), in order. An error ends it.
 func (t *Tree) Segments(ctx context.Context, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return func(yield func(command.SegmentEntry, error) bool) {

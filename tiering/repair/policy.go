@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // replacement describes the batches of a replica that are to replace an object.
@@ -31,7 +32,8 @@ func (r replacement) check() error {
 	if len(r.erasures) > 0 && slices.Max(r.erasures) > image.ErasureDropping {
 		return errErased
 	}
-	whole, hadLost := r.from == r.old.BaseOffset, r.old.Flags&command.HasLostOffsets != 0
+	givenUp := r.old.ObjectBytes == segment.TrailerSize // by a partial repair, whose entry does not know the size
+	whole, hadLost := r.from == r.old.BaseOffset, givenUp || r.old.Flags&command.HasLostOffsets != 0
 	switch {
 	case hadLost && r.size <= r.old.DataBytes: // lost offsets must not become a gap
 	case whole && r.size == r.old.DataBytes:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 func TestReplacementNeitherLosesRecordsNorBringsThemBack(t *testing.T) {
@@ -31,5 +32,12 @@ func TestReplacementNeitherLosesRecordsNorBringsThemBack(t *testing.T) {
 		if err := c.check(); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+func TestReplacementFillsWhatAPartialRepairHasGivenUp(t *testing.T) {
+	r := replacement{old: command.Summary{EndOffset: 10, ObjectBytes: segment.TrailerSize}, size: 50}
+	if err := r.check(); err != nil {
+		t.Error(err)
 	}
 }

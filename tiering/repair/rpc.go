@@ -158,7 +158,9 @@ func (r *Repairer) inSyncLog(request recordsRequest) (*storage.Log, error) {
 }
 
 func readBatches(log *storage.Log, from, to int64) ([]byte, error) {
-	read, err := log.Read(storage.ReadRequest{Offset: from, MaxBytes: readBytes, AtLeastOne: true, UpTo: to})
+	read, err := log.Read(storage.ReadRequest{
+		Offset: from, MaxBytes: readBytes, AtLeastOne: true, UpTo: to, Recheck: true, Background: true,
+	})
 	if err != nil || read.Size == 0 {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func Recall(bucket segment.Getter, manifests *manifest.Manifests) storage.Recall
 			return nil, err
 		}
 		defer memory.Release(bytes)
-		tail, err := segment.ReadTail(ctx, bucket, tree.Key(entry).String(), entry.ObjectBytes, entry.TailBytes)
+		tail, err := tree.ReadTail(ctx, bucket, entry)
 		if err != nil {
 			return nil, markDamage(err)
 		}

@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -48,6 +50,12 @@ func (l *Log) recoverItems(ctx context.Context, old command.Reference) ([]comman
 		return nil, err
 	}
 	end := old.BaseOffset
+	if old.Level == command.LevelLeaf { // garbage collection deletes its objects below the log start offset
+		objects = slices.DeleteFunc(objects, func(object listedObject) bool { return object.key.EndOffset <= l.start })
+		if len(objects) > 0 && objects[0].key.BaseOffset <= l.start {
+			end = objects[0].key.BaseOffset
+		}
+	}
 	for _, object := range objects {
 		if object.key.BaseOffset != end { // one is missing, or garbage is not collected yet
 			return nil, ErrNotRebuilt
@@ -69,11 +77,45 @@ func (l *Log) recoverItems(ctx context.Context, old command.Reference) ([]comman
 	if len(items) != len(objects) {
 		return nil, ctx.Err()
 	}
+	if objects[0].key.BaseOffset > old.BaseOffset {
+		return l.completeFirstLeaf(ctx, old, items)
+	}
 	// The checksum proves that none of them is a replaced object or an abandoned upload.
 	if _, rebuilt := manifest.Seal(l.keyOf(old), l.topic.Name, old.Origin(), items); rebuilt != old {
 		return nil, ErrNotRebuilt
 	}
 	return items, nil
+}
+
+// completeFirstLeaf precedes the remaining segments of a leaf with one entry for its expired ones. Without those, the
+// checksum cannot be compared, so the totals of the log must show that the segments are the right ones.
+func (l *Log) completeFirstLeaf(ctx context.Context, old command.Reference, items []command.Item) (
+	[]command.Item, error,
+) {
+	tree, err := l.options.Manifests.Get(ctx, l.tp)
+	if err != nil {
+		return nil, err
+	}
+	later, err := tree.From(ctx, old.EndOffset)
+	if err != nil {
+		return nil, err
+	}
+	first, sum := items[0].Summary(), command.Summarize(slices.Concat(items, later))
+	// An outdated copy of the bucket may have an object from before an erasure, which packing has given the same size.
+	erased := slices.ContainsFunc(l.options.Metadata.Image().Erasures, func(e *image.Erasure) bool {
+		return e.TopicID == l.tp.ID && int(l.tp.Partition) < len(e.Partitions) &&
+			e.Partitions[l.tp.Partition].End > first.BaseOffset
+	})
+	if erased || sum.Segments != tree.Count || sum.ObjectBytes != tree.Bytes {
+		return nil, ErrNotRebuilt
+	}
+	expired := command.SegmentEntry{
+		BaseOffset: old.BaseOffset, EndOffset: first.BaseOffset, LeaderEpoch: first.LeaderEpoch, UploadID: kafka.NewUUID(),
+		ObjectBytes: segment.TrailerSize, TailBytes: segment.TrailerSize,
+		MinTimestamp: old.MinTimestamp, MaxTimestamp: -1, MaxTimestampOffset: -1,
+		FirstAppendedAt: old.FirstAppendedAt, LastAppendedAt: first.LastAppendedAt,
+	}
+	return slices.Insert(items, 0, command.Item(expired.WithOrigin(first.Origin()))), nil
 }
 
 // itemsAtOnce bounds the tails that are read at a time. That of a segment of 1 GiB has about 5 MiB.
