@@ -45,7 +45,13 @@ func TestAWideTopicIsReplayedAtTheSpeedOfTheStore(t *testing.T) {
 			})
 		}
 		var requests atomic.Int64
-		s.wrapBucket, s.onBucket = machine.AsOpened, func(call objectstore.Call) {
+		// The store is distant from the start. One that suddenly slows down gets repeated requests.
+		s.wrapBucket = func(bucket objectstore.Bucket) objectstore.Bucket {
+			return machine.AsOpened(objectstore.NewFaulty(bucket, nil, objectstore.Rule{
+				When: objectstore.On(objectstore.OpGet), Then: objectstore.Delay(objectstore.DistantRoundTrip),
+			}))
+		}
+		s.onBucket = func(call objectstore.Call) {
 			if call.Operation == objectstore.OpGet && strings.HasSuffix(call.Key, ".seg") {
 				requests.Add(1)
 			}
@@ -53,9 +59,6 @@ func TestAWideTopicIsReplayedAtTheSpeedOfTheStore(t *testing.T) {
 		for name, options := range map[string][]kgo.Opt{"with": nil, "without": {kgo.DisableFetchSessions()}} {
 			s.restart()
 			s.Sleep(5 * time.Second)
-			s.bucket.SetRules(objectstore.Rule{
-				When: objectstore.On(objectstore.OpGet), Then: objectstore.Delay(objectstore.DistantRoundTrip),
-			})
 			requests.Store(0)
 			var fetches fetchCounter
 			began := time.Now()
