@@ -69,7 +69,7 @@ func (m *Manager) dropUploaded(ctx context.Context, log *storage.Log) error {
 		return nil
 	}
 	end := damaged[0].EndOffset
-	if err := m.VerifyRemote(ctx, id, log.LocalLogStartOffset(), end); err != nil || end > m.uploadedEnd(id, log) {
+	if err := m.verifyRemote(ctx, id, log.LocalLogStartOffset(), end); err != nil || end > m.uploadedEnd(id, log) {
 		return err
 	}
 	return log.DropCorrupt(end)

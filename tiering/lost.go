@@ -62,18 +62,9 @@ func (m *Manager) hasWrongStore() bool {
 // claimTimeout ends an ownership check that makes no progress.
 const claimTimeout = 30 * time.Second
 
-// ConfirmRemote returns nil if the cluster owns the bucket now, and that has the objects of the offsets [from, to) with
-// their sizes, none of them known to be corrupt. It works on any replica, and reports damage to the Tracker.
-func (m *Manager) ConfirmRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
-	return m.confirm(ctx, id, from, to, false)
-}
-
-// VerifyRemote is ConfirmRemote that also downloads the objects and checks all their checksums.
-func (m *Manager) VerifyRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
-	return m.confirm(ctx, id, from, to, true)
-}
-
-func (m *Manager) confirm(ctx context.Context, id kafka.TopicIDPartition, from, to int64, content bool) error {
+// verifyRemote returns nil if the cluster owns the bucket now, and the objects of the offsets [from, to) pass all their
+// checksums. It works on any replica, and reports damage to the Tracker.
+func (m *Manager) verifyRemote(ctx context.Context, id kafka.TopicIDPartition, from, to int64) error {
 	if m.options.Claim != nil {
 		ctx, cancel := watchdog.WithTimeout(ctx, claimTimeout)
 		defer cancel()
@@ -81,6 +72,6 @@ func (m *Manager) confirm(ctx context.Context, id kafka.TopicIDPartition, from, 
 			return err
 		}
 	}
-	_, err := m.tracker.Confirm(ctx, id, from, to, content)
+	_, err := m.tracker.Confirm(ctx, id, from, to, true)
 	return err
 }
