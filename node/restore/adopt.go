@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -25,6 +26,8 @@ import (
 type AdoptOptions struct {
 	// Execute records the adoption. Without it, nothing is changed.
 	Execute bool
+	// Force adopts a store that is ahead although the original of this node is running.
+	Force bool
 	// TakeBack is a cluster that a restore has created, and that has never started. That restore is undone, which needs
 	// only the store: nodes may be running.
 	TakeBack kafka.UUID
@@ -76,6 +79,9 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 		return nil, err
 	}
 	if err := rejectRunning(ctx, &files, bucket, adoption); err != nil {
+		return nil, err
+	}
+	if err := options.rejectClone(ctx, &files, bucket, adoption.Stop, metadata.Image().ClusterID); err != nil {
 		return nil, err
 	}
 	report = &AdoptReport{Adopted: adoption.Pending}
@@ -133,6 +139,26 @@ func rejectRunning(ctx context.Context, files *base.Options, bucket objectstore.
 		}
 	}
 	return nil
+}
+
+// rejectClone keeps a disk snapshot from taking the bucket from its original. The other nodes of a cluster may run, but
+// this one is stopped, so a broker that responds with its id has other disks.
+func (o AdoptOptions) rejectClone(ctx context.Context, files *base.Options, bucket objectstore.Bucket,
+	stop *owner.StopError, cluster kafka.UUID,
+) error {
+	if o.Force || stop == nil || stop.Cause != owner.Ahead {
+		return nil
+	}
+	root, err := checkpoint.NewestRoot(ctx, bucket, cluster)
+	if err != nil {
+		return err
+	}
+	isOther := func(address checkpoint.Address) bool { return address.Broker != files.Config.NodeID }
+	if root.Addresses = slices.DeleteFunc(root.Addresses, isOther); len(root.Addresses) == 0 {
+		return nil
+	}
+	return askClusters(ctx, files, "this node is a clone of that broker, and an adoption would stop its uploads and "+
+		"give up its newer records: stop it first; if this store is a copy, add --force", root)
 }
 
 func takeBack(ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,

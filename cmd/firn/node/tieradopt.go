@@ -41,6 +41,8 @@ func TierAdoptCommand() *cobra.Command {
 	var options restore.AdoptOptions
 	cmd.Flags().BoolVar(&options.Execute, "execute", false,
 		"adopt the store; without this flag, only list what that gives up")
+	cmd.Flags().BoolVar(&options.Force, "force", false,
+		"let a clone adopt a copy of the bucket while its original is running")
 	successor := cmd.Flags().String("take-back", "", "undo the restore that has created the cluster `SUCCESSOR`")
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*adoptResult, error) {
 		cfg, err := flags.load()
