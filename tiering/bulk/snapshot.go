@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
@@ -97,6 +98,9 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	}
 	for i := range found.Partitions {
 		from := &found.Partitions[i]
+		if from.Incomplete { // a reader would take the missing offsets for expired
+			return nil, fmt.Errorf("the manifest of %s-%d is damaged: %s", topic, i, strings.Join(from.Damaged, "; "))
+		}
 		snapshot.Damaged = append(snapshot.Damaged, from.Damaged...)
 		to := Partition{Partition: int32(i), Start: from.ShownStart(), End: from.End, Items: from.Items}
 		for _, start := range from.Epochs {

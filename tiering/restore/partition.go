@@ -162,23 +162,29 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 		s := item.Summary()
 		to.Segments, to.Bytes = to.Segments+s.Segments, to.Bytes+s.ObjectBytes
 	}
-	if len(to.Items) == 0 || to.Items[0].Summary().BaseOffset >= start {
-		return nil
-	}
 	// The start may lie in a sealed part of the manifest, which lists segments that are not part of the log any more.
-	entries, err := p.entries(ctx, tp, to.Items[0])
-	if manifest.IsDamaged(err) { // as when the rest of it has expired too, and was collected without a checkpoint
-		end := to.Items[0].Summary().EndOffset
-		to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, end, err))
-		to.Incomplete = true
-		return p.cut(ctx, tp, to, end)
-	}
-	for _, entry := range entries {
-		if entry.EndOffset <= start {
-			to.Segments, to.Bytes = to.Segments-1, to.Bytes-entry.ObjectBytes
+	for items := to.Items; len(items) > 0; {
+		s := items[0].Summary()
+		if s.EndOffset <= start {
+			items, to.Segments, to.Bytes = items[1:], to.Segments-s.Segments, to.Bytes-s.ObjectBytes
+			continue
+		}
+		reference, sealed := items[0].(command.Reference)
+		if !sealed || s.BaseOffset >= start {
+			break
+		}
+		var err error
+		items, err = p.manifests.Open(ctx, tp, reference)
+		if manifest.IsDamaged(err) { // as when the rest of it has expired too, and was collected without a checkpoint
+			to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, s.EndOffset, err))
+			to.Incomplete = true
+			return p.cut(ctx, tp, to, s.EndOffset)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // entries lists the segments that an item stands for.
