@@ -1,6 +1,8 @@
 package objectstore
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -173,4 +175,33 @@ func TestAProbeThatFailsRejectsOnlyANewStore(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAProbeThatCannotDeleteDoesNotFillTheBucket(t *testing.T) {
+	setCredentials(t)
+	synctest.Test(t, func(t *testing.T) {
+		network := newStandIn(t)
+		network.intercept = func(r *http.Request, _ []byte) *http.Response {
+			if r.Method == http.MethodDelete || r.URL.Query().Has("delete") {
+				return rejection(http.StatusForbidden, "AccessDenied", "x")
+			}
+			return nil
+		}
+		deps := testDependencies(&lines{}, network, prometheus.NewRegistry())
+		deps.Reopen = true
+		store, err := Open(t.Context(), "s3://bucket?endpoint=http://store:9000", deps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*probeInterval)
+		defer cancel()
+		left := 0
+		err = errors.Join(store.Run(ctx), store.List(t.Context(), "probe/", "", func(ObjectInfo) error {
+			left++
+			return nil
+		}), store.Close())
+		if err != nil || left != 4 {
+			t.Errorf("%d objects are left: %v", left, err)
+		}
+	})
 }

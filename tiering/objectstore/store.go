@@ -58,11 +58,12 @@ func (s *Store) Unwrap() Bucket { return s.Bucket }
 // Run keeps the store in order: it probes a store that could not be reached at the start until it can, and aborts
 // uploads that nobody works on any more, at once and every hour. It returns when ctx ends.
 func (s *Store) Run(ctx context.Context) error {
+	prefix := s.probePrefix() // a probe that fails leaves its objects behind
 	for wait := askInterval; !s.probed.Load(); {
 		if retry.Sleep(ctx, wait) != nil {
 			return nil
 		}
-		err := s.probeWithin(ctx, probeInterval)
+		err := s.probeWithin(ctx, prefix, probeInterval)
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
@@ -108,11 +109,14 @@ func (s *Store) Close() error {
 // put-if-absent, delete of several objects. It finds out what the store does not support and how to do without, and
 // makes a missing bucket, except in Amazon's store. Its error says what is wrong and where, so that it can be put
 // right. What is not wrong yet is logged: clocks that differ, and what the bucket does with objects by itself.
-func (s *Store) Probe(ctx context.Context) error { return s.probeWithin(ctx, startPatience) }
+func (s *Store) Probe(ctx context.Context) error {
+	return s.probeWithin(ctx, s.probePrefix(), startPatience)
+}
+
+func (s *Store) probePrefix() string { return fmt.Sprintf("probe/%016x", s.retrier.random()) }
 
 // probeWithin is Probe of a store that may take so long to answer at all.
-func (s *Store) probeWithin(ctx context.Context, patience time.Duration) error {
-	prefix := fmt.Sprintf("probe/%016x", s.retrier.random())
+func (s *Store) probeWithin(ctx context.Context, prefix string, patience time.Duration) error {
 	err := s.noteSkew(s.probe(ctx, prefix, patience))
 	if err != nil {
 		return fmt.Errorf("probe the object store %s: %w%s", s.place, err, s.advice(err))
