@@ -66,7 +66,6 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Now: b.Now, Static: brokerSettings(&b.Config), Hosts: listenerHosts(b), Serving: h.serving.Load,
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.Answer)
-	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer)
 	h.reads, h.attachments = newAttachments(parts, b, bucket, deps)
 	h.configured = attach.NewConfigured(b.Logger, b.Meta, tier.AttachPoll)
 	packer := newPacker(b)
@@ -89,6 +88,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	if h.unverified || b.Restoring {
 		h.verifier.Schedule()
 	}
+	b.Meta.Serve(rpc.BucketMarker, h.proof.Answer) // it may run an ownership check, which uses the verifier
 	h.rewriter = rewrite.New(rewrite.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, ClusterID: cluster, Bucket: bucket, Metadata: b.Meta,
 		Checkpoints: b.Meta.Checkpoints, Uncollected: b.Meta.Uncollected, Heavy: b.Heavy, Packer: packer,
