@@ -194,3 +194,31 @@ func TestCheckpointWithoutALongManifestIsRestored(t *testing.T) {
 		s.Equal("sealed parts, with the lost manifest's", len(s.objects(".leaf")), 2)
 	})
 }
+
+func TestCheckpointWithALostManifestStillRewindsGroups(t *testing.T) {
+	atSite(t, func(s *site) {
+		s.Commit("g", "t", 0, 1)
+		time.Sleep(10 * time.Second)
+		then := time.Now()
+		time.Sleep(10 * time.Second)
+		s.Commit("g", "t", 0, 2)
+		time.Sleep(10 * time.Second)
+		s.lose()
+		s.loseShards(func(s *checkpoint.Shard) bool { return len(s.Partitions) > 0 })
+		options := firn.RestoreOptions{DryRun: true, AllowDamaged: true, RewindGroups: true, RewindTo: then}
+		s.Equal("rewinds", testbed.Try(s.restore(options)).OrFail(s.T).Rewinds, "[{g t 0 2 1}]")
+	})
+}
+
+func TestCheckpointWithoutDeletionsLeavesAnUntieredTopicItsName(t *testing.T) {
+	atSite(t, func(s *site) {
+		s.DeleteTopic("t")
+		s.Create("t", 1, "remote.storage.enable=false")
+		time.Sleep(10 * time.Second)
+		s.lose()
+		s.loseShards(func(s *checkpoint.Shard) bool { return s.Contents == "deleted topics" })
+		s.RestoreWith(firn.RestoreOptions{AllowDamaged: true})
+		s.Write("t", 0, "c")
+		s.Equal("records", s.words("t"), "c")
+	})
+}

@@ -14,6 +14,11 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
+func (s *site) fill() {
+	s.Bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpPut), Then: objectstore.Refuse()},
+		objectstore.Rule{When: objectstore.On(objectstore.OpPutIfAbsent), Then: objectstore.Refuse()})
+}
+
 // freeFullBucket fills the bucket, and then frees an expired topic and a deleted one. Topic t stays.
 func (s *site) freeFullBucket() {
 	for topic, setting := range map[string]string{
@@ -22,8 +27,7 @@ func (s *site) freeFullBucket() {
 		s.Create(topic, 1, "remote.storage.enable=true", setting)
 		s.upload(topic, "x", "y")
 	}
-	s.Bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpPut), Then: objectstore.Refuse()},
-		objectstore.Rule{When: objectstore.On(objectstore.OpPutIfAbsent), Then: objectstore.Refuse()})
+	s.fill()
 	s.DeleteTopic("deleted")
 	s.DeleteTopic("kept")
 	s.Must(s.Alter("expired", "retention.ms", "1"))
@@ -65,4 +69,24 @@ func TestFullBucketIsRestoredBeforeItsNextCheckpoint(t *testing.T) {
 		s.upload("expired", "z")
 		s.Equal("records after the expired ones", s.words("expired"), "z")
 	})
+}
+
+func TestFullBucketIsFreedWhileAnUploadIsPending(t *testing.T) {
+	for name, undoMs := range map[string]string{"no undo": "0", "undo is over": "60000", "dropped": "86400000"} {
+		t.Run(name, func(t *testing.T) {
+			atSite(t, func(s *site) {
+				s.Create("expired", 1, "remote.storage.enable=true", "firn.undo.ms="+undoMs)
+				s.upload("expired", "x", "y")
+				s.fill()
+				s.upload("expired", "z")
+				testbed.Try(s.Admin().DeleteRecords(s.Ctx(), testbed.At("expired", 0, 2))).OrFail(s.T)
+				if time.Sleep(10 * time.Second); name == "dropped" {
+					s.Post(view.PathUndoDrop+"/expired", "")
+				}
+				time.Sleep(5 * time.Minute)
+				s.Post(view.PathGarbage+"?without_checkpoint=true", "")
+				s.Equal("segments afterwards", len(s.objects(".seg")), 2)
+			})
+		})
+	}
 }

@@ -58,3 +58,24 @@ func ReadBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	}
 	return nil, ErrNone
 }
+
+// SalvageGroupsBefore is ReadBefore for checkpoints with lost shards. The result has only a root and groups, of which
+// those of a lost shard are older or missing.
+func SalvageGroupsBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, before int64) (
+	*Checkpoint, error,
+) {
+	s := &salvage{bucket: bucket, cluster: cluster}
+	err := s.readRoots(ctx)
+	i := slices.IndexFunc(s.roots, func(root *Root) bool { return root.WrittenAt < before })
+	if err == nil && i >= 0 {
+		s.roots = s.roots[i:]
+		err = s.readShards(ctx)
+	}
+	switch {
+	case errors.Is(err, ErrNewerFormat), err == nil && i < 0:
+		return nil, ErrNone
+	case err != nil:
+		return nil, fmt.Errorf("read an older checkpoint of cluster %s: %w", cluster.Hex(), err)
+	}
+	return &Checkpoint{Root: *s.roots[0], Groups: joinGroups(s.shards)}, nil
+}

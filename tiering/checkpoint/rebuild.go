@@ -112,7 +112,7 @@ func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains
 	if known != nil {
 		topic = known.topic
 	} else {
-		topic = Topic{ID: id, Configs: map[string]string{"remote.storage.enable": "true", "cleanup.policy": "delete"}}
+		topic = Topic{ID: id, Configs: map[string]string{"remote.storage.enable": "true"}}
 		if topic.Origins, err = s.findLineage(ctx); err != nil {
 			return topic, err
 		}
@@ -153,14 +153,15 @@ func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains
 
 // protect gives safe settings to a topic whose record is lost.
 func (s *salvage) protect(topic *Topic, r *remains) {
+	policy := "cleanup.policy=delete" // compaction cannot be undone
+	if topic.Name == settings.RegistryTopic {
+		policy = "cleanup.policy=compact"
+	}
 	switch {
 	case r.older != nil:
-		s.keepRecords(topic, "has the settings of an older checkpoint")
+		s.keepRecords(topic, "has the settings of an older checkpoint", policy)
 	case r.record == nil && topic.Name != "":
-		if topic.Name == settings.RegistryTopic {
-			topic.Configs["cleanup.policy"] = "compact"
-		}
-		s.keepRecords(topic, "has lost its settings and its replication factor")
+		s.keepRecords(topic, "has lost its settings and its replication factor", policy)
 	}
 }
 
@@ -212,10 +213,11 @@ func (s *salvage) listSegments(ctx context.Context, origins []kafka.UUID, tp kaf
 	return objects, &segment.Tail{}, nil
 }
 
-// tailOf returns nil for a damaged segment.
+// tailOf returns nil for a damaged or archived segment.
 func (s *salvage) tailOf(ctx context.Context, object found) (*segment.Tail, error) {
 	tail, err := object.readTail(ctx, s.bucket)
-	if segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, objectstore.ErrArchived) {
 		return nil, nil
 	}
 	return tail, err
@@ -275,7 +277,8 @@ func (s *salvage) rebuildManifest(ctx context.Context, p *Partition, origins []k
 		}
 	}
 	if unused > 0 {
-		p.Rebuilt += fmt.Sprintf("; segments beyond a gap are not restored (%d), and `firn tier verify` lists them", unused)
+		p.Rebuilt += fmt.Sprintf("; segments beyond a gap, or up to a corrupt or archived one, are not restored (%d), "+
+			"and `firn tier verify` lists them", unused)
 	}
 	return ctx.Err()
 }

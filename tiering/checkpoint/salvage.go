@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -150,13 +152,17 @@ func (s *salvage) replace(ctx context.Context, id shardID) (string, error) {
 	return "which are not restored", nil
 }
 
-// keepRecords turns retention off for a topic whose settings may be wrong.
-func (s *salvage) keepRecords(topic *Topic, reason string) {
+// keepRecords turns retention off for a topic whose settings may be wrong, and adds further NAME=VALUE settings.
+func (s *salvage) keepRecords(topic *Topic, reason string, further ...string) {
 	configs := map[string]string{}
 	maps.Copy(configs, topic.Configs)
-	configs["retention.ms"], configs["retention.bytes"] = "-1", "-1"
+	changes := append([]string{"retention.ms=-1", "retention.bytes=-1"}, further...)
+	for _, change := range changes {
+		name, value, _ := strings.Cut(change, "=")
+		configs[name] = value
+	}
 	topic.Configs = configs
-	s.note("topic %s %s, so it gets retention.ms=-1 and retention.bytes=-1: check all its settings", topic.Name, reason)
+	s.note("topic %s %s, so it gets %s: check all its settings", topic.Name, reason, strings.Join(changes, ", "))
 }
 
 func (s *salvage) join() (*Checkpoint, error) {
@@ -164,8 +170,13 @@ func (s *salvage) join() (*Checkpoint, error) {
 	if err := c.join(s.shards); err != nil {
 		return nil, &CorruptError{Key: c.Root.Key(), Err: err}
 	}
-	// Of several topics with one name, the live one has reported last.
-	reportedAt := func(t Topic) int64 { return t.Partitions[0].Watermark.ReportedAt }
+	// Of several topics with one name, the live one has reported last, or is the only one that is not tiered.
+	reportedAt := func(t Topic) int64 {
+		if !t.Tiered() {
+			return math.MaxInt64
+		}
+		return t.Partitions[0].Watermark.ReportedAt
+	}
 	slices.SortFunc(c.Topics, func(a, b Topic) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(reportedAt(b), reportedAt(a)), compareIDs(a.ID, b.ID))
 	})

@@ -115,6 +115,9 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		before = p.plan.CompleteUntil
 	}
 	read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before)
+	if errors.Is(err, checkpoint.ErrNone) || err == nil && p.plan.salvaged != nil { // a lost shard spoils many
+		read, err = checkpoint.SalvageGroupsBefore(ctx, p.bucket, p.cluster, before)
+	}
 	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
 		return err
 	}
