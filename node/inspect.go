@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/verify"
 )
 
 // Inspector is a view of a running node, for the tests of this module. Package firn does not export it.
@@ -43,6 +44,12 @@ func (i Inspector) Items(id kafka.TopicIDPartition) (*image.TierState, []command
 
 // Hidden returns what the routes of undo use to bring hidden records back, or to drop them.
 func (i Inspector) Hidden() *hidden.Records { return i.node.partitions.reports.hidden }
+
+// Verifier returns what the routes of verification use.
+func (i Inspector) Verifier() *verify.Verifier { return i.node.history.verifier }
+
+// CollectWithoutCheckpoint does what `firn tier gc --now --without-checkpoint` asks of the controller.
+func (i Inspector) CollectWithoutCheckpoint() { i.node.history.tier.CollectWithoutCheckpoint() }
 
 // Reserved lists the upload ids that are reserved for a partition.
 func (i Inspector) Reserved(id kafka.TopicIDPartition) ([]kafka.UUID, error) {

@@ -33,7 +33,7 @@ func alarms() []alarm {
 		{"pebble found corrupt data", nil},
 		{"nodes have different metadata", nil},
 		{"topic settings are no longer valid", nil},
-		{"failed to read a checkpoint in the bucket", nil},
+		{"failed to read a checkpoint in the bucket", namesDamagedObject},
 		{"stopped uploading to tiered storage and deleting from it", nil},
 		{"remote segment is corrupt or missing", namesDamagedObject},
 		{"bucket verification found a problem", func(a *actor, n *node, record slog.Record) bool {

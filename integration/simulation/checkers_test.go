@@ -36,5 +36,6 @@ func checkers() []part {
 		{name: "slow-uploads", chance: 1, needs: []string{"slow-link"}, begin: slowUploadsFinish},
 		{name: "damaged-objects", chance: 0.3, needs: []string{"observer", "tiered-storage"}, begin: damagedObjects},
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},
+		{name: "intact-copies", chance: 0.6, needs: []string{"observer", "scrubs"}, begin: intactCopies},
 	}
 }

@@ -16,6 +16,8 @@ type episode struct {
 	claims    []any
 	permanent bool
 	backups   map[string]func() // put back what the fault has destroyed, by the name of the replica's directory
+	// unrepaired returns an error while damage is left that the metadata does not show. It may be nil.
+	unrepaired func() error
 }
 
 func (e *episode) end() {

@@ -27,7 +27,8 @@ func defaultTimers(a *actor) {
 func needShortTimers() []string {
 	return []string{
 		"long-session", "more-brokers", "dedicated-controllers", "snapshots", "read-replica", "lost-checkpoint",
-		"wrong-store", "old-snapshot", "clones", "quiet-stretch", "new-broker",
+		"wrong-store", "old-snapshot", "clones", "quiet-stretch", "new-broker", "scrubs", "rotten-objects",
+		"rotten-shards", "full-bucket",
 	}
 }
 

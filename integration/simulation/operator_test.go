@@ -9,6 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // operate sends one request of an operator to a serving broker, without retries.
@@ -29,6 +32,18 @@ func operateOn[R kmsg.Response](a *actor, n *node, request kmsg.Request) (R, err
 	response, err := client.SeedBrokers()[0].Request(ctx, request)
 	typed, _ := response.(R)
 	return typed, err
+}
+
+func (s *simulation) runningController() (*node, *firn.Node, error) {
+	controller := s.newestImage().Controller
+	if controller == kafka.NoBroker {
+		return nil, nil, errors.New("there is no controller")
+	}
+	n := s.nodeOf(controller)
+	if process := n.serving(); process != nil && !n.frozen() {
+		return n, process, nil
+	}
+	return nil, nil, fmt.Errorf("%v does not serve", n)
 }
 
 // operatorTimeoutMs is the timeout in an operator's requests.

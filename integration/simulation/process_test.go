@@ -39,7 +39,7 @@ func (n *node) start() {
 	a.must("load the configuration of "+n.host(), err)
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{owner: n, started: make(chan struct{}), cancel: cancel}
-	p.bucket = objectstore.NewFaulty(n.s.bucket, func(objectstore.Call, objectstore.Fault) { p.awaitResume() })
+	p.bucket = objectstore.NewFaulty(n.s.damagedBucket(), func(objectstore.Call, objectstore.Fault) { p.awaitResume() })
 	p.mayExit.Store(n.impairment.Load().full)
 	n.mu.Lock()
 	before := n.process

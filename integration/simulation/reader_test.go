@@ -125,6 +125,7 @@ func (c *rawClient) fetch(a *actor, p *partition, from int64, committedOnly, any
 		return got, err
 	}
 	raw := &response.Topics[0].Partitions[0]
+	a.expectUnaltered(p, source, raw.RecordBatches)
 	decoded, next := kgo.ProcessFetchPartition(options, raw, machine.Decompressor(), nil)
 	a.must(fmt.Sprintf("decode %v from offset %d on broker %d", p, from, source), decoded.Err)
 	got.records, got.end, got.bytes = decoded.Records, next, sharesOf(raw.RecordBatches)

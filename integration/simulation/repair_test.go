@@ -48,6 +48,11 @@ func (e *episode) repair(n *node, mayNeedOperator func(placement) bool) {
 			e.electUnclean(mayNeedOperator)
 			e.putBack(n, mayNeedOperator)
 		}
+		if e.unrepaired != nil {
+			if err := e.unrepaired(); err != nil {
+				return err
+			}
+		}
 		if damaged := e.damagedLeaders(n); len(damaged) > 0 {
 			return fmt.Errorf("%v leads %v with a damaged log", n, damaged[0].name)
 		}

@@ -16,8 +16,9 @@ type scheduler struct {
 	permanence float64
 	// replicasMoved is set once a fault may have made the cluster change assignments by itself.
 	replicasMoved  atomic.Bool
-	checkpointLost atomic.Bool                  // the newest checkpoint was deleted, and has no successor yet
-	damagedObjects atomic.Pointer[objectDamage] // nil until some are drawn
+	checkpointLost atomic.Bool // the newest checkpoint was deleted or is incomplete, and has no successor yet
+	objects        objectDefects
+	files          atomic.Pointer[[]*segmentFile] // that have been overwritten
 	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery.
 	leftovers          sync.Map
 	setbacks, restores atomic.Int64

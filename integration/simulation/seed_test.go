@@ -21,6 +21,7 @@ var (
 	traceFlag   = flag.String("trace", "", "a file for the trace")
 	logFlag     = flag.String("log", "", "a file for the trace together with the logs of nodes and clients")
 	resultFlag  = flag.String("result", "", "a file for the result, as JSON")
+	minimalFlag = flag.Bool("minimal", false, "draw only the parts of every run, and those in -with")
 	overlayFlag = flag.Bool("overlay", false, "the runtime has the overlay, so the seed replays exactly")
 )
 
@@ -28,7 +29,7 @@ var (
 // `go test ./...`, it runs a small plan: a failure of a full one could not be replayed there.
 func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
-	if !given("seed") {
+	if p.minimal = *minimalFlag; !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
 	}
 	if p.scratch = filepath.Dir(*resultFlag); *resultFlag == "" { // the runner removes it after a failure, too

@@ -32,6 +32,11 @@ func breakageParts() map[string]neededParts {
 		"import-trusts-position":   {"restore,import", ""},
 		"recovery-keeps-outdated":  {"outdated-survivor,access-rules,temporary-topics,schemas", "old-level"},
 		"link-drops-aborts":        {"link", "old-level"},
+		"serve-unchecked":          {"intact-copies,rotten-segments", ""},
+		"no-local-repair":          {"intact-copies,tiered-storage", ""},
+		"no-object-repair":         {"intact-copies,rotten-objects", "old-level"},
+		"retention-trusts-upload":  {"intact-copies,tiered-storage", "old-level"},
+		"no-shard-repair":          {"rotten-shards", "old-level"},
 	}
 }
 
