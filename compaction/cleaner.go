@@ -44,6 +44,7 @@ type job struct {
 	forcedAt time.Time // when somebody asked last
 	rests    time.Time // until when it is left alone, since its last pass was broken off
 	failure  error     // why it is set aside; nil while it is not
+	retryAt  time.Time // of a failure that a repair may end; otherwise zero
 	// toldWithoutKey is set in the job of the local copy once it was said that records without keys go.
 	toldWithoutKey bool
 	// brokenOff is why the last pass did not come to its end, although the next one may; nil if it did.
@@ -255,10 +256,13 @@ func (c *Cleaner) pick(now time.Time) (best picked, found bool) {
 	var bestAt candidate
 	for _, at := range all {
 		job := c.job(at.target)
-		if job.cleaning || job.failure != nil && job.begin == at.begin {
+		failed := job.failure != nil && job.begin == at.begin
+		if job.cleaning || failed && (job.retryAt.IsZero() || now.Before(job.retryAt)) {
 			continue
 		}
-		job.failure = nil
+		if !failed || !at.assessed.Due(at.minRatio) { // otherwise it is reported until a pass succeeds
+			job.failure = nil
+		}
 		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
 			job.forced = at.assessed.Awaited && now.Sub(job.forcedAt) < awaitedFor
 			c.awaited = c.awaited || job.forced
@@ -383,6 +387,13 @@ func outcomeOf(ctx context.Context, err error) outcome {
 	return brokenOff
 }
 
+// A damaged segment or object may be repaired at any time, so its log is tried again: after repairWait, or after
+// repairWaitFactor times the duration of the failed pass if that is longer.
+const (
+	repairWait       = time.Minute
+	repairWaitFactor = 50
+)
+
 // passed notes how a pass ended. A log whose passes fail again and again, as on a full disk, rests in between for as
 // long as they take, and at least until workers look anew; so does every remote copy where it was the store that
 // failed.
@@ -395,9 +406,12 @@ func (c *Cleaner) passed(
 	job.cleaning, job.stats, job.brokenOff = false, stats, nil
 	switch what {
 	case finished:
-		job.cleanedAt, job.passes = now, job.passes+1
+		job.cleanedAt, job.passes, job.failure = now, job.passes+1, nil
 	case setAside:
-		job.failure, job.begin, job.forced = err, begin, false
+		job.failure, job.begin, job.forced, job.retryAt = err, begin, false, time.Time{}
+		if at.of != storage.LocalCopy || errors.As(err, new(*storage.CorruptError)) {
+			job.retryAt = now.Add(max(repairWait, repairWaitFactor*took))
+		}
 	case brokenOff:
 		job.forced, job.brokenOff = false, err // who asked for it sees that it did not get done
 		rest := max(c.config.Backoff, took)

@@ -161,6 +161,48 @@ func TestALogThatCannotBeCleanedIsSetAsideAndTheOthersGoOn(t *testing.T) {
 	})
 }
 
+// damagedLog fails each pass until it is repaired.
+type damagedLog struct {
+	Log
+	damage   error
+	repaired atomic.Bool
+	failures atomic.Int64
+}
+
+func (l *damagedLog) Replace(firstBase, endBase int64) (Sink, error) {
+	if l.repaired.Load() {
+		return l.Log.Replace(firstBase, endBase)
+	}
+	l.failures.Add(1)
+	return nil, l.damage
+}
+
+func TestAnUncleanableLogIsCompactedAfterItsRepair(t *testing.T) {
+	for of, damage := range map[storage.Copy]error{
+		storage.LocalCopy:  &storage.CorruptError{Err: record.ErrShort},
+		storage.RemoteCopy: errors.New("the object is missing"),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPool(poolConfig(), map[string]*memLog{"t": dirtyLog()})
+			log, empty := &damagedLog{Log: p.logs["t"], damage: damage}, &lockedLog{memLog: &memLog{steps: -1}}
+			copies := []Log{empty, empty}
+			copies[of] = log
+			p.options.Find = func(kafka.TopicPartition) []Log { return copies }
+			p.running(t, func() {
+				time.Sleep(5*repairWait + time.Second)
+				if len(p.SetAside()) != 1 || log.failures.Load() > 6 {
+					t.Errorf("%v: uncleanable after %d passes: %v", of, log.failures.Load(), p.SetAside())
+				}
+				log.repaired.Store(true)
+				time.Sleep(2 * repairWait)
+				if status := p.status(t, "t"); status.Failure != nil || status.Passes != 1 {
+					t.Errorf("%v: after the repair: %+v", of, status)
+				}
+			})
+		})
+	}
+}
+
 func TestAFullDiskIsToldToWhoeverAskedAndSetsNothingAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(poolConfig(), map[string]*memLog{"t": dirtyLog()})
