@@ -178,7 +178,7 @@ func (t *trial) readAround() {
 	defer client.Close()
 	for range 4 {
 		from, asked := max(0, t.offset+1-t.random.Int64N(4)), time.Now()
-		got, err := client.fetch(t.actor, t.p, from, t.random.IntN(2) == 0, true)
+		got, err := client.fetch(t.actor, t.p, from, t.random.IntN(2) == 0, t.has("follower-fetching"))
 		if err == nil {
 			t.p.judge(t.actor, got.contents)
 		} else if errors.Is(err, kerr.OffsetOutOfRange) {
@@ -208,9 +208,8 @@ func (t *trial) expectRepair(path string) {
 		}
 		for _, f := range t.files {
 			if left := f.repaired(); left != nil {
-				if err = errors.Join(err, left); path == repairedFromReplica {
-					t.readIfIndispensable(f)
-				}
+				err = errors.Join(err, left)
+				t.allowReplacement(f)
 			}
 		}
 		return err

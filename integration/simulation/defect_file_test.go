@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -22,10 +23,11 @@ func drawIndexSuffix(random *rand.Rand) string {
 
 // segmentFile is the data or an index of a sealed segment on one node.
 type segmentFile struct {
-	on        *node
-	partition *partition
-	segment   storage.SegmentInfo
-	suffix    string
+	on         *node
+	partition  *partition
+	segment    storage.SegmentInfo
+	suffix     string
+	waitsSince time.Time // for allowReplacement
 
 	// damageFile sets the fields below.
 	defect          defect

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -26,7 +28,7 @@ func rottenSegments(e *episode) {
 		for _, f := range files {
 			if left := f.repaired(); left != nil {
 				err = errors.Join(err, left)
-				e.readIfIndispensable(f)
+				e.allowReplacement(f)
 			}
 		}
 		return err
@@ -91,23 +93,23 @@ func (s *simulation) sampleOf(p *partition) sampled {
 	return sampled{}
 }
 
-// readIfIndispensable reads the damaged batch of a replica without which the ISR would be below its minimum. A scrub
-// does not replace such a replica, but a consumer that needs the batch does.
-func (a *actor) readIfIndispensable(f *segmentFile) {
+// allowReplacement lowers min.insync.replicas, as an operator must if the ISR cannot spare a replica with a corrupt
+// segment. One that the bucket can replace needs no operator.
+func (a *actor) allowReplacement(f *segmentFile) {
 	now := a.sampleOf(f.partition)
-	if f.suffix != logSuffix || len(now.replicas) == 0 || len(now.ISR) > minimumISR(now) {
+	if f.suffix != logSuffix || len(now.replicas) < 2 || len(now.Original()) > minimumISR(now) ||
+		now.replicas[0].Config.RemoteStorageEnable && now.Tier != nil && f.segment.EndOffset <= now.Tier.End {
 		return
 	}
-	client := a.rawClient()
-	defer client.Close()
-	if route, err := client.route(f.partition); err == nil {
-		route.ISR = []int32{int32(f.on.id)}
-		client.routes[f.partition.history] = route
-		if got, err := client.fetch(a, f.partition, f.offset, false, true); err == nil {
-			f.partition.judge(a, got.contents)
-		}
+	if f.waitsSince.IsZero() {
+		f.waitsSince = time.Now()
 	}
-	time.Sleep(a.session)
+	if time.Since(f.waitsSince) > 10*time.Second { // readers may have it replaced first
+		admin := a.admin(kgo.RequestRetries(0))
+		defer admin.Close()
+		a.tracef("lowers the minimum ISR of %v: %v", f.partition,
+			a.alterTopic(admin, f.partition.topic.name, []string{"min.insync.replicas=1"}))
+	}
 }
 
 // noteRepair tells the model that a node's disk excuses no more losses. It cannot see a repair that keeps the ISR.
