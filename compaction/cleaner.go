@@ -253,6 +253,7 @@ func (c *Cleaner) pick(now time.Time) (best picked, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaited = false
+	c.expireFailures(all, now)
 	var bestAt candidate
 	for _, at := range all {
 		job := c.job(at.target)
@@ -260,7 +261,7 @@ func (c *Cleaner) pick(now time.Time) (best picked, found bool) {
 		if job.cleaning || failed && (job.retryAt.IsZero() || now.Before(job.retryAt)) {
 			continue
 		}
-		if !failed || !at.assessed.Due(at.minRatio) { // otherwise it is reported until a pass succeeds
+		if !failed { // otherwise it is reported until a pass succeeds
 			job.failure = nil
 		}
 		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
@@ -386,13 +387,6 @@ func outcomeOf(ctx context.Context, err error) outcome {
 	}
 	return brokenOff
 }
-
-// A damaged segment or object may be repaired at any time, so its log is tried again: after repairWait, or after
-// repairWaitFactor times the duration of the failed pass if that is longer.
-const (
-	repairWait       = time.Minute
-	repairWaitFactor = 50
-)
 
 // passed notes how a pass ended. A log whose passes fail again and again, as on a full disk, rests in between for as
 // long as they take, and at least until workers look anew; so does every remote copy where it was the store that

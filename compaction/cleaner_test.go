@@ -203,6 +203,23 @@ func TestAnUncleanableLogIsCompactedAfterItsRepair(t *testing.T) {
 	}
 }
 
+func TestAnUncleanableRemoteCopyIsForgottenByAFormerLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(poolConfig(), map[string]*memLog{"t": dirtyLog()})
+		copies := []Log{&lockedLog{memLog: &memLog{steps: -1}}, &damagedLog{Log: p.logs["t"], damage: errors.New("missing")}}
+		var lost atomic.Int32
+		p.options.Find = func(kafka.TopicPartition) []Log { return copies[:2-lost.Load()] }
+		p.running(t, func() {
+			time.Sleep(time.Second)
+			asLeader := p.SetAside()
+			lost.Store(1)
+			if time.Sleep(2 * repairWait); len(asLeader) != 1 || len(p.SetAside()) != 0 {
+				t.Errorf("uncleanable as the leader: %v, and afterwards: %v", asLeader, p.SetAside())
+			}
+		})
+	})
+}
+
 func TestAFullDiskIsToldToWhoeverAskedAndSetsNothingAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(poolConfig(), map[string]*memLog{"t": dirtyLog()})

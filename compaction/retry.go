@@ -1,0 +1,23 @@
+package compaction
+
+import (
+	"slices"
+	"time"
+)
+
+// A damaged segment or object may be repaired at any time, so its log is tried again: after repairWait, or after
+// repairWaitFactor times the duration of the failed pass if that is longer.
+const (
+	repairWait       = time.Minute
+	repairWaitFactor = 50
+)
+
+// expireFailures forgets the failures whose retry finds nothing to do, as on a former leader. It needs mu.
+func (c *Cleaner) expireFailures(all []seen, now time.Time) {
+	for of, job := range c.jobs {
+		if job.failure != nil && !job.cleaning && !job.retryAt.IsZero() && !now.Before(job.retryAt) &&
+			!slices.ContainsFunc(all, func(at seen) bool { return at.target == of && at.assessed.Due(at.minRatio) }) {
+			job.failure = nil
+		}
+	}
+}
