@@ -86,10 +86,8 @@ func (a *actor) damageFile(f *segmentFile, offset int64) bool {
 // aimAtBatch moves the defect into a batch. Most flips hit the fields that its checksum does not cover.
 func (f *segmentFile) aimAtBatch(random *rand.Rand) bool {
 	const baseOffsetEnd, lengthEnd, leaderEpochEnd, checksumEnd = 8, 12, 16, 21
-	previousEnd := f.segment.BaseOffset
 	for batch, rest, err := record.Next(f.damaged); err == nil; batch, rest, err = record.Next(rest) {
 		if batch.LastOffset() < f.offset {
-			previousEnd = batch.NextOffset()
 			continue
 		}
 		within := oneOf(random, 0, random.IntN(len(batch)))
@@ -97,22 +95,11 @@ func (f *segmentFile) aimAtBatch(random *rand.Rand) bool {
 			f.altered = batch
 			within = oneOf(random, baseOffsetEnd-1, lengthEnd-1, leaderEpochEnd-1, random.IntN(checksumEnd),
 				random.IntN(len(batch)), random.IntN(len(batch)))
-			if within < baseOffsetEnd && fitsGaps(batch, 8*(baseOffsetEnd-1-within)+f.defect.bit, previousEnd, rest) {
-				within = 0
-			}
 		}
 		f.offset, f.defect.position = batch.BaseOffset(), int64(len(f.damaged)-len(rest)-len(batch)+within)
 		return true
 	}
 	return false
-}
-
-// fitsGaps reports whether a batch stays between its neighbours with a flipped bit of its base offset. The guarantees
-// list that as a limit.
-func fitsGaps(batch record.Batch, bit int, previousEnd int64, rest []byte) bool {
-	base := batch.BaseOffset() ^ 1<<bit
-	next, _, err := record.Next(rest)
-	return err == nil && base >= previousEnd && base+batch.NextOffset()-batch.BaseOffset() <= next.BaseOffset()
 }
 
 func (s *simulation) damagedFiles() []*segmentFile {

@@ -104,7 +104,7 @@ func (a *actor) allowReplacement(f *segmentFile) {
 	if f.waitsSince.IsZero() {
 		f.waitsSince = time.Now()
 	}
-	if time.Since(f.waitsSince) > 10*time.Second { // readers may have it replaced first
+	if time.Since(f.waitsSince) > 10*time.Second { // until then, readers depend on the intact replica
 		admin := a.admin(kgo.RequestRetries(0))
 		defer admin.Close()
 		a.tracef("lowers the minimum ISR of %v: %v", f.partition,
