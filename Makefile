@@ -304,7 +304,7 @@ simulate: ## simulate a cluster under random faults (SEEDS=count or FOR=5m, FIRS
 .PHONY: breakages
 breakages: FOR ?= 5m
 breakages: ## break each rule of internal/breakage in turn, and check that the simulation detects it
-	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))'
+	@$(SIMULATE) -breakages '$(or $(BREAK),$(BREAKAGES))' -- $(ARGS)
 
 .PHONY: invariants
 invariants: ## run the tests with released buffers overwritten, to detect a use after release
