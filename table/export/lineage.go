@@ -120,12 +120,36 @@ func (e *Export) trace(ctx context.Context, last *Plan, topicID string) (Histori
 		func(partition int32, traced epochs.History) bool {
 			return len(traced) == maxHistory || slices.Contains(stored[partition], traced[0])
 		})
+	if err == nil {
+		err = e.confirmNewest(ctx, traced, stored)
+	}
 	logs := Histories{}
 	for partition, history := range traced {
 		history = slices.Concat(stored[partition][:max(slices.Index(stored[partition], history[0]), 0)], history)
 		logs[partition] = history[max(len(history)-maxHistory, 0):]
 	}
 	return logs, err
+}
+
+// confirmNewest removes a newest epoch that its log does not have, because the leader changed while it was traced. If
+// the former leader returned, that epoch would make its other records look like the exported ones.
+func (e *Export) confirmNewest(ctx context.Context, traced, stored Histories) error {
+	asked := map[int32]int32{}
+	for partition, history := range traced {
+		if len(history) > 1 && history.Latest() != stored[partition].Latest() {
+			asked[partition] = int32(history.Latest())
+		}
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	ends, err := e.Lineage.EpochEnds(ctx, asked)
+	for partition, end := range ends {
+		if confirmed := traced[partition].Through(end.Epoch); len(confirmed) > 0 {
+			traced[partition] = confirmed
+		}
+	}
+	return err
 }
 
 // loss is the result of comparing a position with the logs.
