@@ -111,6 +111,7 @@ func (a *actor) compareCopies(p sampled) error {
 	}
 	// Uploaded records keep the outcome of a marker that was lost afterwards, and the log gets another marker.
 	replaced := func(batch record.Batch, marker int64) bool { return a.lostBetween(p.id, batch.LastOffset(), marker) }
+	remote.aborted = remote.abortedWithin
 	if err := expectAborted(served[0], remote, remote.end, replaced); err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type logCopy struct {
 	start, end int64
 	batches    []record.Batch
 	aborted    []storage.AbortedTransaction
+	// abortedWithin is aborted with each entry cut to its object, because readers apply it to no other.
+	abortedWithin []storage.AbortedTransaction
 }
 
 func (c logCopy) String() string { return fmt.Sprintf("%s [%d, %d)", c.where, c.start, c.end) }
@@ -151,6 +153,9 @@ func (c *logCopy) addObject(bucket objectstore.Bucket, key string, entry command
 	}
 	for _, aborted := range tail.AbortedTransactions {
 		c.aborted = append(c.aborted, storage.AbortedTransaction(aborted))
+		aborted.FirstOffset = max(aborted.FirstOffset, entry.BaseOffset)
+		aborted.LastOffset = min(aborted.LastOffset, entry.EndOffset)
+		c.abortedWithin = append(c.abortedWithin, storage.AbortedTransaction(aborted))
 	}
 	data := make([]byte, tail.DataBytes)
 	plain := segment.NewCodec(nil).Data(context.Background(), bytes.NewReader(object), tail)
