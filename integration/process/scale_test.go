@@ -152,6 +152,7 @@ var hostile = []func(conn net.Conn, random *rand.Rand, stop <-chan struct{}){
 }
 
 func TestAThousandHostileConnectionsCostNothingAndHarmNobody(t *testing.T) {
+	began := time.Now()
 	node := Serve(t, Options{})
 	node.CreateTopic("t", 1)
 	node.CreateTopic("beside", 1)
@@ -191,7 +192,8 @@ func TestAThousandHostileConnectionsCostNothingAndHarmNobody(t *testing.T) {
 	if p99 := percentile(latencies, 99); p99 > time.Second {
 		t.Errorf("others wait for %v", p99)
 	}
-	if log := node.Log(); strings.Count(log, "\n") > 200 {
+	const otherLines, linesPerSecond = 60, 10 // the limit is a rate, and a busy machine takes longer to connect
+	if log := node.Log(); strings.Count(log, "\n") > otherLines+linesPerSecond*int(time.Since(began).Seconds()+1) {
 		t.Errorf("%d lines were logged", strings.Count(log, "\n"))
 	}
 	node.Stop()
