@@ -480,6 +480,7 @@ func lookedUp(found storage.TimestampOffset, ok bool, err error) string {
 
 // requests counts the requests to the bucket since the last time.
 func (s *script) requests(*datadriven.TestData) string {
+	synctest.Wait() // a failed read has its object checked in the background
 	s.broker.mu.Lock()
 	defer s.broker.mu.Unlock()
 	counts := map[string]int{}
