@@ -57,7 +57,7 @@ var errDoubtful = errors.New("the batch has an unexpected leader epoch")
 // errHeaderSum is the reason of a CorruptError.
 var errHeaderSum = errors.New("the base offset or leader epoch of a batch after this position has changed")
 
-// check verifies at least the batches that start at the positions [from, to), and returns the range that it has covered.
+// check verifies at least the batches that start at the positions [from, to), and returns the checked range.
 func (v *segmentView) check(from, to int64, mode checkMode) (start, end int64, err error) {
 	if v.headers.unknown || !v.headers.gaps {
 		order := v.order()

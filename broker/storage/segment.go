@@ -26,7 +26,7 @@ type segment struct {
 	rebuildIndexes  atomic.Bool // the index files were found wrong
 	indexInterval   int32       // index.interval.bytes when the segment was made or opened
 	trusted         trustedSpans
-	checked         atomic.Pointer[checkState] // nil until its indexes are written, or scrubbed if an earlier release wrote them
+	checked         atomic.Pointer[checkState] // nil until its indexes are written or first scrubbed
 	checkUnsaved    atomic.Bool
 	damage          atomic.Pointer[CorruptError]
 	missing         atomic.Bool  // its file was not found; somebody may put it back

@@ -199,7 +199,7 @@ func TestObjectRepairKeepsAbortedTransactionsAndProducers(t *testing.T) {
 		tails := func() (all []string) {
 			for _, key := range c.Segments() {
 				tail := c.tail(key)
-				all = append(all, fmt.Sprint(tail.Contents, tail.AbortedTransactions, tail.LeaderEpochs, tail.ProducerSnapshot,
+				all = append(all, fmt.Sprint(tail.Contents, tail.AbortedTransactions, tail.LeaderEpochs, string(tail.ProducerSnapshot),
 					tail.LastAppendedAt))
 			}
 			return all
