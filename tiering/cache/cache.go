@@ -87,8 +87,8 @@ type entry struct {
 	place    *list.Element // nil once it has been dropped
 	lastUse  int64         // by the clock
 	refs     int
-	verified bool // it has been read, or written, since the start
-	dropped  bool // it goes with the last reference
+	verified time.Time // when this process last wrote or checked it
+	dropped  bool      // it goes with the last reference
 }
 
 func charge(size int64) int64 { return max(size, minCharge) }

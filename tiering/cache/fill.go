@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -138,7 +139,7 @@ func (r *Reservation) Fill(data []byte, origin Origin) bool {
 		c.failed("allocate a file number", err)
 		return false
 	}
-	next := &entry{id: r.id, origin: origin, number: number, size: int64(len(data)), verified: true}
+	next := &entry{id: r.id, origin: origin, number: number, size: int64(len(data)), verified: time.Now()}
 	c.mu.Lock()
 	c.unlisted[next] = true
 	c.mu.Unlock()

@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"time"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Open opens the file and, the first time since the start, compares its content with its checksum: what a stop left may
-// be anything. A file that is no good is forgotten, and the caller goes to the bucket.
+// trustWindow is how long a file is served without a check after it was written or checked, as for the local log.
+const trustWindow = 10 * time.Minute
+
+// Open opens the file, and verifies its checksum unless this process has written or checked it recently. A corrupt file
+// is dropped, and the caller reads from the bucket.
 func (h *Handle) Open() error {
 	c := h.cache
 	file, err := c.options.FS.Open(c.file(h.entry.number))
@@ -35,7 +39,7 @@ func (h *Handle) verify() error {
 	c.mu.Lock()
 	verified := h.entry.verified
 	c.mu.Unlock()
-	if verified {
+	if time.Since(verified) < trustWindow {
 		return nil
 	}
 	size, err := h.file.Size()
@@ -54,6 +58,6 @@ func (h *Handle) verify() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h.entry.verified = true
+	h.entry.verified = time.Now()
 	return nil
 }
