@@ -9,7 +9,7 @@ func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *
 	l, isLast := r.log, len(following) == 0
 	s := l.newSegment(file.baseOffset)
 	state, trusted := r.trust(file, isLast)
-	resized := !trusted && !isLast && r.isUploaded(state) && state.NextBaseOffset <= following[0].baseOffset
+	resized := !trusted && !isLast && r.mayStayOnline(state) && state.NextBaseOffset <= following[0].baseOffset
 	if (trusted || resized) && r.scanned == len(r.opened) {
 		s.state, s.headers.unknown = state, state.Size > 0
 		if saved := r.checks[s.baseOffset]; saved != nil && saved.Size == state.Size && saved.EndOffset == state.EndOffset {
@@ -58,6 +58,12 @@ func (r *recovery) withMissing(files []segmentFile) []segmentFile {
 		}
 	}
 	return files
+}
+
+// mayStayOnline reports whether a segment of the wrong size is only marked as corrupt. That is so for the sealed and
+// flushed segments of a log with remote segments, which an offline log could not serve.
+func (r *recovery) mayStayOnline(state segmentState) bool {
+	return state.Sealed && state.NextBaseOffset <= r.saved.FlushedOffset && r.log.remoteEnd() > 0
 }
 
 // isUploaded reports whether the bucket has the records of a sealed segment, so that the log can serve without it.

@@ -1,0 +1,44 @@
+//go:build integration
+
+package repair
+
+import (
+	"testing"
+	"time"
+
+	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+func TestLocalCorruptionAboveTheBucketLeavesTheUploadedRecordsReadableAfterARestart(t *testing.T) {
+	for name, damage := range map[string]func(*onDisks){
+		"a sealed segment is truncated": func(c *onDisks) {
+			c.Configure(4, "t", "remote.copy.lag.ms=3600000")
+			c.SalvageBatches(60, 20)
+			c.Stop(1)
+			file := testbed.Try(c.Members[1].Disks.Files.OpenReadWrite(c.segment(1, 54))).OrFail(c.T)
+			c.Must(file.Truncate(testbed.Try(file.Size()).OrFail(c.T) - 10))
+			c.Must(file.Close())
+		},
+		"the active segment is corrupt when the broker is killed": func(c *onDisks) {
+			c.Skip("open defect: the log stays offline, because recovery cannot find the end of a corrupt active segment")
+			c.Sleep(70 * time.Second) // the flushed offset is saved
+			c.corrupt(1, 54)
+			c.Crash(machine.LoseNothing, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLocalLogs(t, []int{1}, true, 1, func(c *onDisks) {
+				damage(c)
+				testbed.ExpectEqual(c.T, "the remote end offset", c.TierOfT().End, 54)
+				c.Begin(1)
+				c.Sleep(30 * time.Second)
+				if response := c.FetchAt(1, "", 0); len(response.RecordBatches) == 0 {
+					c.Errorf("the object and the segment of offset 0 are intact, but a fetch gets %v, and health finds%s",
+						kafka.Errno(response.ErrorCode), c.Findings(4))
+				}
+			})
+		})
+	}
+}
