@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // maxRanges is how many ranges of offsets a partition's report names.
@@ -27,4 +28,18 @@ func (w *Watch) damagedObjects() (damaged []health.DamagedObjects) {
 		})
 	}
 	return damaged
+}
+
+// damagedByTopic counts the damaged objects that the nodes track. Several replicas may report the same ones.
+func damagedByTopic(reports []health.Report) map[string]int {
+	topics, partitions := map[string]int{}, map[kafka.TopicPartition]int{}
+	for i := range reports {
+		for _, damaged := range reports[i].Objects {
+			partition := kafka.TopicPartition{Topic: damaged.Topic, Partition: damaged.Partition}
+			more := max(0, damaged.Count-partitions[partition])
+			partitions[partition] += more
+			topics[damaged.Topic] += more
+		}
+	}
+	return topics
 }

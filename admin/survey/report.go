@@ -156,7 +156,7 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 }
 
 // LastVerification returns when the last finished verification of all topics started, or -1. It also returns the number
-// of missing or corrupt objects of each topic, from the verifications that health counts.
+// of missing or corrupt objects of each topic that health counts, from verifications and reads.
 func (n *Nodes) LastVerification(ctx context.Context) (startedAt int64, damaged map[string]int) {
 	var reports []health.Report
 	for _, response := range n.CallAll(ctx, rpc.Health, nil) {
@@ -164,7 +164,7 @@ func (n *Nodes) LastVerification(ctx context.Context) (startedAt int64, damaged 
 			reports = append(reports, result.Response)
 		}
 	}
-	startedAt, damaged = -1, map[string]int{}
+	startedAt, damaged = -1, damagedByTopic(reports)
 	for i := range reports {
 		verified := &reports[i].Verified
 		if !verified.Holds(reports) {
