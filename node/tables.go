@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/owner"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // warehouseOf returns the URL of the location of a node's tables. It is empty if the catalog chooses.
@@ -38,6 +39,13 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,
 		Pin:     pins.PinForTable,
 		Schemas: tableSchemas(b, p, deps.Network),
+		Suspect: func(object tables.Suspect) error {
+			key, err := segment.ParseKey(object.Key)
+			if err == nil {
+				h.tier.Tracker().Suspect(key, object.Corrupt)
+			}
+			return err
+		},
 		Confirm: func(ctx context.Context, confirmation command.ConfirmTable) error {
 			_, err := b.Meta.Propose(ctx, confirmation)
 			return err

@@ -25,6 +25,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	PermitCall.Serve(conn, m.permit)
 	ReportCall.Serve(conn, m.report)
 	NoteCall.Serve(conn, m.note)
+	SuspectCall.Serve(conn, m.suspect)
 	PinCall.Serve(conn, m.pin)
 	ErasedCall.Serve(conn, m.erased)
 	serveSchemas(conn, m.options.Schemas)
@@ -106,6 +107,13 @@ func (m *Manager) note(ctx context.Context, note Note) (none struct{}, err error
 	}
 	m.options.Logger.Log(ctx, level, event, "topic", table.Topic, "table", table.Table, "note", note.Text)
 	return none, nil
+}
+
+func (m *Manager) suspect(_ context.Context, object Suspect) (none struct{}, err error) {
+	if _, err := m.update(object.Job, nil); err != nil {
+		return none, err
+	}
+	return none, m.options.Suspect(object)
 }
 
 func (m *Manager) pin(ctx context.Context, request PinRequest) (json.RawMessage, error) {

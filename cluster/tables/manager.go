@@ -43,6 +43,8 @@ type Options struct {
 	// Kafka serves a request of KafkaCall, and Pin one of PinCall.
 	Kafka func(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error)
 	Pin   func(ctx context.Context, topic kafka.TopicID, from map[int32]int64) (json.RawMessage, error)
+	// Suspect serves a request of SuspectCall.
+	Suspect func(Suspect) error
 	// Confirm proposes that a table is erased.
 	Confirm func(ctx context.Context, confirmation command.ConfirmTable) error
 }

@@ -14,7 +14,7 @@ import (
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. Those that name a job fail once the node has withdrawn it.
-// Schemas uses the numbers that follow.
+// Schemas and erasures use the numbers 6 to 12.
 const (
 	// PermitCall fails unless the job may write to its table now. It precedes each run and each commit.
 	PermitCall duplex.Method[JobID, struct{}] = 1
@@ -26,6 +26,8 @@ const (
 	PinCall duplex.Method[PinRequest, json.RawMessage] = 4
 	// KafkaCall takes a broker id of four bytes, followed by a request of api.TableReader. It returns the response frame.
 	KafkaCall byte = 5
+	// SuspectCall has the node check an object, and repair it if it is damaged.
+	SuspectCall duplex.Method[Suspect, struct{}] = 13
 )
 
 // JobID identifies one assignment of a table to the export process.
@@ -97,6 +99,13 @@ type Note struct {
 	Job     JobID
 	Text    string
 	Warning bool
+}
+
+// Suspect is an object that a job has found missing or corrupt.
+type Suspect struct {
+	Job     JobID
+	Key     string
+	Corrupt bool
 }
 
 // PinRequest has the first offset to pin of some partitions. Without any, the pin ends.

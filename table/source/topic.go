@@ -29,6 +29,8 @@ type Topic struct {
 	Renew func(context.Context) (*bulk.Snapshot, error)
 	// Detour is told, once, why the brokers are asked for records that the bucket should have.
 	Detour func(reason error)
+	// BadObject is told of each read that finds an object missing or corrupt. It may be nil.
+	BadObject func(key string, corrupt bool)
 	// BucketBytes and BrokerBytes count the batches that were read, without those of samples.
 	BucketBytes, BrokerBytes atomic.Int64
 
@@ -150,6 +152,7 @@ func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64
 	case r.stopped != nil || ctx.Err() != nil:
 		return err
 	case t.Brokers != nil:
+		t.noteBadObject(err)
 		t.detoured.Do(func() { t.Detour(err) })
 		return t.fromBrokers(ctx, r)
 	case !errors.As(err, &gone) || gone.Key == r.gone || t.Renew == nil:
@@ -165,6 +168,18 @@ func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64
 	r.From, r.gone = max(r.From, gone.Next), gone.Key
 	t.Use(h.bucket, newer)
 	return nil
+}
+
+func (t *Topic) noteBadObject(err error) {
+	var gone *bulk.GoneError
+	var damaged *bulk.DamagedError
+	switch {
+	case t.BadObject == nil, errors.As(err, new(*segment.LostError)): // an intact object may name lost offsets
+	case errors.As(err, &gone):
+		t.BadObject(gone.Key, false)
+	case errors.As(err, &damaged):
+		t.BadObject(damaged.Key, true)
+	}
 }
 
 func (t *Topic) fromBrokers(ctx context.Context, r *reading) error {

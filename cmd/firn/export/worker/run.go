@@ -120,6 +120,12 @@ func (r *run) detour(reason error) {
 	}
 }
 
+// reportObject has the node check an object. The brokers may serve its records from their disks, and not notice.
+func (r *run) reportObject(key string, corrupt bool) {
+	// The call fails only if the node has withdrawn the job or is gone.
+	_, _ = tables.SuspectCall.Call(r.ctx, r.node, tables.Suspect{Job: r.job.ID, Key: key, Corrupt: corrupt})
+}
+
 // Pin implements export.Topic.
 func (r *run) Pin() json.RawMessage { return r.pin }
 

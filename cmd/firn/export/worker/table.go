@@ -102,7 +102,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 	brokers := &source.Brokers{Client: client, Topic: spec.Topic, TopicID: spec.TopicID}
 	r := &run{table: t, ctx: ctx, running: &running}
 	defer r.closeBucket()
-	r.source.Brokers, r.source.Detour = brokers, r.detour
+	r.source.Brokers, r.source.Detour, r.source.BadObject = brokers, r.detour, r.reportObject
 	r.export = export.Export{
 		Source: &r.source, Table: t.destination, Lineage: brokers, Compaction: brokers.Compaction, Schemas: t.schemas,
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
