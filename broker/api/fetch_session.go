@@ -36,6 +36,7 @@ type fetchPartition struct {
 	cleaned          int64 // of a follower
 	logStartOffset   int64 // likewise
 	localStart       replica.LocalStart
+	corrupt          bool
 }
 
 // fetch is what the replica manager is asked for, once it is known which partition that is.
@@ -43,7 +44,7 @@ func (f *fetchPartition) fetch(p *replica.Partition, err error) replica.FetchPar
 	return replica.FetchPartition{
 		Partition: p, Err: err, Offset: f.offset, MaxBytes: int(f.maxBytes),
 		CurrentLeaderEpoch: max(f.leaderEpoch, kafka.NoLeaderEpoch), LastFetchedEpoch: f.lastFetchedEpoch,
-		Cleaned: f.cleaned, LogStartOffset: f.logStartOffset, LocalStart: f.localStart,
+		Cleaned: f.cleaned, LogStartOffset: f.logStartOffset, LocalStart: f.localStart, Corrupt: f.corrupt,
 	}
 }
 
@@ -213,6 +214,7 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 				cleaned:          wire.Cleaned(&p.UnknownTags),
 				logStartOffset:   p.LogStartOffset,
 				localStart:       localStartOf(&p.UnknownTags),
+				corrupt:          wire.Corrupt(&p.UnknownTags),
 			})
 		}
 	}

@@ -175,6 +175,9 @@ func fetchPartition(partition int32, next replica.NextFetch, maxBytes int32) kms
 	if next.LocalStart.Reported {
 		wire.SetLocalStart(&one.UnknownTags, next.LocalStart.Offset)
 	}
+	if next.Corrupt {
+		wire.SetCorrupt(&one.UnknownTags)
+	}
 	return one
 }
 

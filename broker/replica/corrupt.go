@@ -43,12 +43,16 @@ func (p *Partition) uploadedEnd() int64 {
 	return p.log.UploadedEnd(state.tier.Start, state.tier.End, state.tier.LastEpoch())
 }
 
+// isDamagedAt reports whether the local segment with an offset is known to be corrupt or missing.
+func (p *Partition) isDamagedAt(offset int64) bool {
+	return slices.ContainsFunc(p.log.DamagedSegments(), func(s storage.Damaged) bool {
+		return s.BaseOffset <= offset && offset < s.EndOffset
+	})
+}
+
 // readsAround reports whether a consumer gets an offset from the bucket, because its local read has failed.
 func (p *Partition) readsAround(offset int64, err error) bool {
-	unreadable := errors.Is(err, kafka.KafkaStorageError) && p.log.Err() == nil ||
-		slices.ContainsFunc(p.log.DamagedSegments(), func(s storage.Damaged) bool {
-			return s.BaseOffset <= offset && offset < s.EndOffset
-		})
+	unreadable := errors.Is(err, kafka.KafkaStorageError) && p.log.Err() == nil || p.isDamagedAt(offset)
 	if unreadable {
 		p.failedReads.Add(1)
 	}
@@ -111,12 +115,16 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 	}
 }
 
-// handOverCorrupt passes the leadership to the next replica. It does so again only if further reads have failed.
+// handOverCorrupt passes the leadership to the next replica. It does so again only if further reads have failed,
+// or if the next upload needs a corrupt segment.
 func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) lastHandOver {
 	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads() + p.failedReads.Load()}
 	spec, found := m.newest().PartitionByID(p.id)
-	if !found || spec.Leader != m.options.BrokerID || len(spec.ISR) < 2 || breakage.NoLocalRepair ||
-		!last.at.IsZero() && (now.failedReads == last.failedReads || now.at.Sub(last.at) < handOverInterval) {
+	if !found || spec.Leader != m.options.BrokerID || len(spec.ISR) < 2 || breakage.NoLocalRepair {
+		return last
+	}
+	needed := now.failedReads != last.failedReads || p.blocksUploads(spec.Tier)
+	if !last.at.IsZero() && (!needed || now.at.Sub(last.at) < handOverInterval) {
 		return last
 	}
 	own := slices.Index(spec.Replicas, spec.Leader)
@@ -126,4 +134,10 @@ func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) last
 		}
 	}
 	return last
+}
+
+// blocksUploads reports whether the segment at the remote end is damaged. The tier state is nil without tiered storage.
+func (p *Partition) blocksUploads(tier *image.TierState) bool {
+	cfg := p.Config()
+	return tier != nil && cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && p.isDamagedAt(tier.End)
 }

@@ -198,7 +198,7 @@ func (f *Fetch) Results() []FetchResult {
 	if f.done == nil {
 		return f.results
 	}
-	if !f.nothing {
+	if !f.nothing || f.beganCold { // a count that waits for the disk finds nothing, and leaves out the epoch starts
 		f.look(f.read)
 	}
 	f.addCold(f.results)

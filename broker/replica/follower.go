@@ -23,6 +23,7 @@ type NextFetch struct {
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
 	LocalStart     LocalStart
+	Corrupt        bool  // the leader must not send consumers to this replica
 	Cleaned        int64 // how far the log of a compacted partition is cleaned
 	// Throttled is set if the broker's replication quota applies to the replica. Wait is the delay before it may fetch.
 	Throttled bool
@@ -75,6 +76,7 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 	}
 	next.Offset, next.LogStartOffset = p.log.EndOffset(), p.log.LogStartOffset()
 	next.LastEpoch, next.LocalStart = p.log.EpochAt(next.Offset-1), p.localStart(state)
+	next.Corrupt = p.damage() != nil
 	if next.Throttled = p.heldBack(state); next.Throttled && next.Offset < p.leaderHighWatermark.Load() {
 		next.Wait = p.manager.traffic.Follower.Wait()
 	}

@@ -16,11 +16,12 @@ import (
 type followers struct {
 	// mu guards the fields below. The log's own lock is taken under it, so that a high watermark which was found here
 	// never reaches the log after the leadership is over.
-	mu     sync.Mutex
-	ledger *insync.Ledger
-	starts map[kafka.BrokerID]int64 // of their logs
-	local  localStarts
-	over   bool
+	mu      sync.Mutex
+	ledger  *insync.Ledger
+	starts  map[kafka.BrokerID]int64 // of their logs
+	corrupt []kafka.BrokerID         // those that cannot serve all records to consumers
+	local   localStarts
+	over    bool
 }
 
 // progress is what has followed from something that the ledger was told.
@@ -179,6 +180,9 @@ func (p *Partition) noteFetch(from *Follower, f *FetchPartition) error {
 		p.commit(state.followers.tell(log, func(ledger *insync.Ledger, now time.Time) {
 			known = ledger.Fetched(from.ID, from.Epoch, f.Offset, now)
 			begins = known && state.followers.noteStart(from.ID, f.LogStartOffset)
+			if known {
+				state.followers.noteCorrupt(from.ID, f)
+			}
 			if known && state.tier != nil {
 				state.followers.local.note(from.ID, f.LocalStart)
 			}

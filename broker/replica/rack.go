@@ -83,11 +83,20 @@ func (m *Manager) nearFollower(log *storage.Log, state *leadership, f *FetchPart
 	defer state.followers.mu.Unlock()
 	furthest := f.Offset - 1
 	for id, end := range state.followers.ledger.InSync {
-		if end > furthest && state.followers.starts[id] <= f.Offset && isNear(img, id, params) {
+		if end > furthest && state.followers.starts[id] <= f.Offset && isNear(img, id, params) &&
+			!slices.Contains(state.followers.corrupt, id) {
 			near, furthest, found = id, end, true
 		}
 	}
 	return near, found
+}
+
+// noteCorrupt keeps whether a follower's fetch reports a corrupt segment. It needs mu.
+func (f *followers) noteCorrupt(follower kafka.BrokerID, fetch *FetchPartition) {
+	f.corrupt = slices.DeleteFunc(f.corrupt, func(id kafka.BrokerID) bool { return id == follower })
+	if fetch.Corrupt {
+		f.corrupt = append(f.corrupt, follower)
+	}
 }
 
 // isNear reports whether a broker is in the rack of a consumer, and has the listener by which that comes.
@@ -117,7 +126,7 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 		return result, &coldRead{partition: f.Partition, isolation: params.Isolation, request: storage.RemoteReadRequest{
 			Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: true, UpTo: tier.End,
 		}}
-	case !state.inSync:
+	case !state.inSync, !remote && f.Partition.isDamagedAt(f.Offset):
 	case f.Offset <= log.EndOffset():
 		return m.readRecords(log, result, f, params, maxBytes, atLeastOne)
 	case f.Offset <= f.Partition.leaderHighWatermark.Load():

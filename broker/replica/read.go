@@ -28,6 +28,8 @@ type FetchPartition struct {
 	// LogStartOffset is where the follower's log begins.
 	LogStartOffset int64
 	LocalStart     LocalStart
+	// Corrupt says that the follower's log has a corrupt segment that is not uploaded.
+	Corrupt bool
 
 	// Subscription is set for a partition of a session.
 	Subscription *Subscription
@@ -210,7 +212,9 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	case err != nil:
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, err)), nil
 	case params.tally != nil && read.Size > 0:
-		result.counted = read.Size
+		if result.counted = read.Size; read.Final { // as in Kafka, the fetch completes
+			result.counted = max(read.Size, params.MinBytes)
+		}
 		return result, nil
 	}
 	result.Region, result.Aborted = read.Region, aborted

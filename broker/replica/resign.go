@@ -54,11 +54,12 @@ func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(
 // offerResignation has the controller told so, with the requests for other in-sync replicas, and a damaged log replaced
 // once it knows.
 func (p *Partition) offerResignation() {
-	if p.log != nil && p.log.DamagedSegments() != nil {
+	corrupt := p.log != nil && p.log.DamagedSegments() != nil
+	if corrupt {
 		retry.Wake(p.manager.corrupt)
 	}
-	if state := p.state.Load(); state.leader != p.manager.options.BrokerID && p.corruptWhileDisabling(state) {
-		p.manager.led.note(p) // the next fetch withdraws its local log start offset
+	if state := p.state.Load(); state.leader != p.manager.options.BrokerID && (corrupt || p.corruptWhileDisabling(state)) {
+		p.manager.led.note(p) // the next fetch reports the corruption, and withdraws the local log start offset
 	}
 	if p.manager.options.ChangeISR != nil && p.resigns() {
 		p.manager.isrQueue.add(p)

@@ -21,7 +21,7 @@ type ReadRequest struct {
 	AtLeastOne bool
 	// UpTo is exclusive: the high watermark or the last stable offset of the reader, or the log end for a replica.
 	UpTo int64
-	// Tally, if set, makes the read only count the bytes: the result has a Size and nothing else.
+	// Tally, if set, makes the read only count the bytes: the result has only Size and Final.
 	Tally *Tally
 	// Recheck checks the batches of a sealed segment even if this process has written or checked them recently.
 	Recheck bool
@@ -37,6 +37,8 @@ type ReadResult struct {
 	FirstOffset int64 // base offset of the first batch, which may lie below the request's; the request's when empty
 	NextOffset  int64 // the offset for the next read
 	Size        int
+	// Final is set with a tally if records follow in a later segment, so that waiting cannot add to the result.
+	Final bool
 }
 
 // Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result

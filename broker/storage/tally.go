@@ -54,7 +54,8 @@ func (l *Log) count(v *segmentView, req ReadRequest, offset int64, resident bool
 		}
 		t.upTo, t.end = req.UpTo, next.position
 	}
-	return ReadResult{Size: int(max(t.first.size, min(t.end-t.first.position, int64(req.MaxBytes))))}, nil
+	size := max(t.first.size, min(t.end-t.first.position, int64(req.MaxBytes)))
+	return ReadResult{Size: int(size), Final: v.nextBase >= 0 && req.UpTo > v.nextBase}, nil
 }
 
 // locate returns the first batch that ends after an offset, or io.EOF. It reads only if nobody has asked recently.
