@@ -89,7 +89,7 @@ func (c *chunks) delivered(v *visit, bytes int64, next cursor, last *chunk) ahea
 	defer c.mu.Unlock()
 	s, now := v.stream, time.Now()
 	c.use(s, now)
-	s.ready, s.flow.blocked, s.flow.served = false, false, now
+	s.ready, s.blockedAt, s.flow.blocked, s.flow.served = false, time.Time{}, false, now
 	if s.next.offset != v.from.offset { // a pipelined fetch has had the same records
 		return aheadPlan{}
 	}

@@ -81,7 +81,9 @@ var errTooMuchHeld = fmt.Errorf("responses that clients are not reading have use
 // again as the cache. A batch that is larger than that takes all of it.
 func (r *Reader) hold(ctx context.Context, v *visit, bytes int64) error {
 	if weight := min(bytes, r.options.MemoryBytes); !r.answers.TryAcquire(weight) {
-		v.willWait()
+		if !r.chunks.isStarved(v.stream) {
+			v.willWait()
+		}
 		if err := r.admit(ctx, v, weight); err != nil {
 			return err
 		}
@@ -89,6 +91,17 @@ func (r *Reader) hold(ctx context.Context, v *visit, bytes int64) error {
 	r.answersMoved.Store(int64(time.Since(r.created)))
 	r.metrics.held.Add(float64(bytes))
 	return nil
+}
+
+// isStarved notes that a read finds no memory for its response, and reports whether that has lasted for starvedAfter.
+// The read then keeps its room, because a fetch with other records would respond before the memory is free.
+func (c *chunks) isStarved(s *stream) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.blockedAt.IsZero() {
+		s.blockedAt = time.Now()
+	}
+	return time.Since(s.blockedAt) > starvedAfter
 }
 
 // admit waits for memory until no response has come or gone for answersWait. Time in the download queue counts.
@@ -108,6 +121,9 @@ func (r *Reader) admit(ctx context.Context, v *visit, bytes int64) error {
 	if err := r.answers.Acquire(waiting, bytes); err == nil || ctx.Err() != nil {
 		return err
 	}
+	r.chunks.mu.Lock()
+	v.stream.blockedAt = time.Time{} // the next read would hold up its fetch only to fail too
+	r.chunks.mu.Unlock()
 	r.chunks.failQueued(errTooMuchHeld) // they would download records only to fail here too
 	return errTooMuchHeld
 }

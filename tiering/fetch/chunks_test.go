@@ -164,7 +164,7 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 	for range 8 {
 		wait.Go(func() {
 			for range 50_000 {
-				if reader.holdChunk(ended, &visit{}, in) == nil {
+				if reader.holdChunk(ended, &visit{stream: &stream{}}, in) == nil {
 					t.Error("there is room where there is none")
 					return
 				}
@@ -174,7 +174,7 @@ func TestAnswersOfAChunkHoldItsMemoryOnce(t *testing.T) {
 	wait.Wait()
 	reader.answers.Release(14 * mib)
 	for range 2 {
-		if reader.holdChunk(ended, &visit{}, in) != nil {
+		if reader.holdChunk(ended, &visit{stream: &stream{}}, in) != nil {
 			t.Error("there is no room where there is some")
 		}
 	}

@@ -37,9 +37,14 @@ func (s remoteSegment) origin() cache.Origin {
 // segmentsInMemory is Tree.Segments without waiting. A manifest object that is not in memory ends the sequence with an
 // error, and is loaded in the background.
 func segmentsInMemory(ctx context.Context, tree *manifest.Tree, from, to int64) iter.Seq2[command.SegmentEntry, error] {
+	return tree.Segments(withoutWaiting(ctx), from, to)
+}
+
+// withoutWaiting returns a context with which a manifest look-up only uses what is in memory.
+func withoutWaiting(ctx context.Context) context.Context {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	return tree.Segments(ended, from, to)
+	return ended
 }
 
 // withTree calls use with the manifest. If that misses an object, the manifest is read once more: retention may have

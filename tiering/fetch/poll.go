@@ -86,6 +86,8 @@ type visit struct {
 	began  time.Time
 	// sequential is set if the read continues an earlier one.
 	sequential bool
+	// hasRoom is set if the fetch has reserved room for its records.
+	hasRoom bool
 	// claim is that of the request. Without one, the caller waits until the read ends.
 	claim func(bytes int) bool
 }
@@ -106,7 +108,7 @@ func (c *chunks) beginRead(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	if s.reads++; req.Claim == nil {
 		s.addWaiters(1, now)
 	}
-	return &visit{stream: s, from: s.next, began: now, sequential: s.isSequential(), claim: req.Claim}
+	return &visit{stream: s, from: s.next, began: now, sequential: s.isSequential(), hasRoom: s.ready, claim: req.Claim}
 }
 
 // beginLookUp is beginRead with a stream that lasts as long as the visit.

@@ -27,7 +27,7 @@ func (r *Reader) read(
 				result = nothing(req)
 				return nil
 			}
-			entry, err := find(ctx, tree, offset)
+			entry, err := v.find(ctx, tree, offset)
 			if errors.Is(err, errPastEnd) && offset > req.Offset {
 				result, err = r.readLocal(tp, req, offset)
 				return err
@@ -36,7 +36,7 @@ func (r *Reader) read(
 				return err
 			}
 			if beyond := v.from.entry; beyond.BaseOffset >= entry.EndOffset { // an earlier read has crossed a hole
-				if listed, err := find(ctx, tree, beyond.BaseOffset); err == nil && listed.UploadID == beyond.UploadID {
+				if listed, err := v.find(ctx, tree, beyond.BaseOffset); err == nil && listed.UploadID == beyond.UploadID {
 					offset = beyond.BaseOffset
 					continue
 				}
@@ -49,6 +49,17 @@ func (r *Reader) read(
 		}
 	})
 	return result, err
+}
+
+// find returns the segment with an offset. The read gives up its room before it waits for a manifest object.
+func (v *visit) find(ctx context.Context, tree *manifest.Tree, offset int64) (command.SegmentEntry, error) {
+	if v.hasRoom {
+		if entry, err := find(withoutWaiting(ctx), tree, offset); !errors.Is(err, context.Canceled) {
+			return entry, err
+		}
+		v.willWait()
+	}
+	return find(ctx, tree, offset)
 }
 
 func nothing(req storage.RemoteReadRequest) storage.RemoteReadResult {

@@ -140,6 +140,22 @@ func (c *chunks) readOn(s *stream, next cursor, window []extent) {
 	}
 }
 
+// dropReadAhead lets other streams take the memory that a stream has read ahead. Clients retry a failed read for ever,
+// so the stream would never stop.
+func (c *chunks) dropReadAhead(s *stream) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.IndexFunc(s.demands, (*demand).isAhead); i >= 0 {
+		c.finish(s.demands[i], nil)
+	}
+	for _, k := range slices.Clone(s.chunks) {
+		if k.ahead {
+			c.retire(k)
+		}
+	}
+	s.reached = chunkID{}
+}
+
 // moveOn sets the extent to the next chunk of the window, given that the current object is covered up to a position. It
 // returns false at the end of the window.
 func (d *demand) moveOn(covered int64) bool {

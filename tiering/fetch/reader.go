@@ -185,6 +185,9 @@ func (r *Reader) serve(ctx context.Context, v *visit, tp kafka.TopicIDPartition,
 	if errors.Is(err, errAbandoned) {
 		return nothing(req), nil
 	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errTooMuchHeld) {
+		r.chunks.dropReadAhead(v.stream)
+	}
 	if err != nil {
 		err = r.judge(ctx, topic, fmt.Errorf("read %s from offset %d: %w", tp, req.Offset, err))
 	}

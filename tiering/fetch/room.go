@@ -109,9 +109,10 @@ func (c *chunks) displace(old *chunk, by priority, now time.Time) (evicted bool)
 	return false
 }
 
-// stored lets a chunk that was offered to the disk cache leave memory before all others. It needs mu.
+// stored lets a chunk that was offered to the disk cache leave memory before all others, unless a read holds it beside
+// the caller: its memory would no longer count. It needs mu.
 func (c *chunks) stored(old *chunk, written bool) {
-	if old.ahead = old.ahead && !written; old.list != nil {
+	if old.ahead = old.ahead && !written; old.list != nil && old.holders <= old.answers+1 {
 		c.assign(old, nil)
 		c.idle.MoveToFront(old.place)
 	}
@@ -138,7 +139,9 @@ func (c *chunks) excess() (old *chunk) {
 		old = c.idleTails.first(notNewest)
 	}
 	if old == nil && c.bytes() > cmp.Or(c.reader.options.KeptBytes, c.limit) {
-		old = c.idle.first(nil)
+		if old = c.yielding.first(nil); old == nil || old.owner.silence(time.Now()) <= maxSilence {
+			old = c.idle.first(nil)
+		}
 	}
 	for _, idle := range [...]*chunkList{&c.idle, &c.idleTails} {
 		if old == nil && c.bytes() > c.limit && idle.Len() > 0 {

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"container/list"
+	"context"
 	"slices"
 	"time"
 
@@ -47,6 +48,8 @@ type stream struct {
 	demands   []*demand     // queued
 	ticket    int64         // its place in the queue of its flow; 0 until it asks again after its turn
 	turnBytes int64         // returned in this turn
+
+	blockedAt time.Time // since when its reads have found no memory for their responses
 
 	ready      bool // the latest fetch counts on its records
 	reads      int  // in progress
@@ -195,8 +198,8 @@ func (c *chunks) sweepLater() {
 	}
 }
 
-// sweep stops the streams that are overdue. A flow far above its share, which it got before others came, is not waited
-// for.
+// sweep stops the streams that are overdue, or whose connection is closed. A flow far above its share, which it got
+// before others came, is not waited for.
 func (c *chunks) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,6 +211,9 @@ func (c *chunks) sweep() {
 		if s.flow.bytes > c.share()+s.next.size+2*maxChunkBytes &&
 			slices.ContainsFunc(s.chunks, func(k *chunk) bool { return k.list == &c.needed }) {
 			allowed = minSilence
+		}
+		if connection, ok := s.consumer.(context.Context); ok && connection.Err() != nil {
+			allowed = 0
 		}
 		if s.silence(now) > allowed {
 			c.stopStream(s)
