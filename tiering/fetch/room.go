@@ -121,6 +121,7 @@ func (c *chunks) stored(old *chunk, written bool) {
 
 // trim evicts what exceeds its part of the memory. It needs mu.
 func (c *chunks) trim() {
+	c.displaceForgotten()
 	for old := c.excess(); old != nil; old = c.excess() {
 		if old.owner != nil && old.owner.flow != nil {
 			c.overflowed = time.Now()
@@ -128,6 +129,16 @@ func (c *chunks) trim() {
 		c.evict(old)
 	}
 	c.reader.metrics.cached.Set(float64(c.bytes()))
+}
+
+// displaceForgotten keeps streams that stopped long ago from filling the memory beyond Options.KeptBytes. It needs mu.
+func (c *chunks) displaceForgotten() {
+	for kept := c.reader.options.KeptBytes; kept > 0 && c.bytes() > kept && !c.stopped; {
+		old, now := c.yielding.first(nil), time.Now()
+		if old == nil || old.owner.silence(now) <= maxSilence || !c.displace(old, withinShare, now) {
+			return
+		}
+	}
 }
 
 func (c *chunks) excess() (old *chunk) {
@@ -139,9 +150,7 @@ func (c *chunks) excess() (old *chunk) {
 		old = c.idleTails.first(notNewest)
 	}
 	if old == nil && c.bytes() > cmp.Or(c.reader.options.KeptBytes, c.limit) {
-		if old = c.yielding.first(nil); old == nil || old.owner.silence(time.Now()) <= maxSilence {
-			old = c.idle.first(nil)
-		}
+		old = c.idle.first(nil)
 	}
 	for _, idle := range [...]*chunkList{&c.idle, &c.idleTails} {
 		if old == nil && c.bytes() > c.limit && idle.Len() > 0 {
