@@ -3,6 +3,8 @@ package metastore
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"iter"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,20 +40,39 @@ func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items [
 	return tier, items, nil
 }
 
-// Garbage lists the objects that may be in the bucket but no longer belong to a log, in no particular order. It omits
-// those of a deleted topic: they are removed with the topic, or listed again after an undo.
-func (s *Store) Garbage() ([]command.Garbage, error) {
-	var all []command.Garbage
-	img := s.Image()
-	err := s.scanTier([]byte{keyGarbage}, func(key, value []byte) error {
-		garbage, err := parseGarbage(key, value)
-		if _, deleted := img.Deleted(garbage.Partition.ID); !deleted {
-			all = append(all, garbage)
+// GarbageFrom yields the objects that may be in the bucket but no longer belong to a log, from one of them on. They are
+// ordered by topic, partition and upload id, so the zero value starts at the first. It omits those of a deleted topic:
+// they are removed with the topic, or listed again after an undo. The loop holds a database iterator and must not wait.
+func (s *Store) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return func(yield func(command.Garbage, error) bool) {
+		img, keys, stopped := s.Image(), state.Prefix([]byte{keyGarbage}), false
+		keys.Start = garbageKey(first)
+		err := s.options.State.Space(state.SpaceTier).ScanRange(keys, func(key, value []byte) error {
+			garbage, err := parseGarbage(key, value)
+			if err != nil {
+				return err
+			}
+			if _, deleted := img.Deleted(garbage.Partition.ID); deleted {
+				return nil
+			}
+			if stopped = !yield(garbage, nil); stopped {
+				return fs.SkipAll
+			}
+			return nil
+		})
+		if err != nil && !stopped {
+			yield(command.Garbage{}, fmt.Errorf("list garbage: %w", err))
 		}
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("list garbage: %w", err)
+	}
+}
+
+// Garbage returns all of GarbageFrom, for tests. The list has no bound.
+func (s *Store) Garbage() (all []command.Garbage, _ error) {
+	for garbage, err := range s.GarbageFrom(command.CollectedObject{}) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, garbage)
 	}
 	return all, nil
 }
@@ -77,11 +98,10 @@ func (scan tierScan) deletedTopics() ([]command.DeletedTopic, error) {
 // Uncollected returns the index of the newest command whose garbage may still be in the bucket. Older checkpoints refer
 // to such objects. Uncommitted uploads do not count, because no checkpoint refers to them.
 func (s *Store) Uncollected() (newest uint64, err error) {
-	garbage, err := s.Garbage()
-	if err != nil {
-		return 0, err
-	}
-	for _, piece := range garbage {
+	for piece, err := range s.GarbageFrom(command.CollectedObject{}) {
+		if err != nil {
+			return 0, err
+		}
 		if piece.EndOffset >= 0 {
 			newest = max(newest, piece.Index)
 		}

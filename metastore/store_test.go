@@ -207,6 +207,20 @@ func TestTheManifestAndGarbageCanBeRead(t *testing.T) {
 		if diff := cmp.Diff(wantGarbage, garbage); diff != "" || err != nil {
 			t.Errorf("garbage (-want +got), %v:\n%s", err, diff)
 		}
+		for first, want := range map[command.CollectedObject][]command.Garbage{
+			{Partition: tp}: wantGarbage[:1], wantGarbage[1].Object(): wantGarbage[1:],
+			{Partition: kafka.TopicIDPartition{ID: tp.ID, Partition: 1}}: nil,
+		} {
+			var got []command.Garbage
+			for piece, err := range n.store.GarbageFrom(first) {
+				if got = append(got, piece); err == nil {
+					break
+				}
+			}
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("the first garbage from %v on (-want +got):\n%s", first, diff)
+			}
+		}
 		if index, err := n.store.Uncollected(); index != 11 || err != nil {
 			t.Errorf("the newest garbage that a checkpoint lists is of command %d, %v", index, err)
 		}

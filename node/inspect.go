@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 
 	"github.com/firnlog/firn/admin/hidden"
@@ -58,6 +59,11 @@ func (i Inspector) Reserved(id kafka.TopicIDPartition) ([]kafka.UUID, error) {
 
 // Garbage lists the objects that wait for deletion from the bucket.
 func (i Inspector) Garbage() ([]command.Garbage, error) { return i.node.base.Meta.Garbage() }
+
+// GarbageFrom yields them from one on, for a verification.
+func (i Inspector) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return i.node.base.Meta.GarbageFrom(first)
+}
 
 // DeletedTopics lists the deleted topics that may still have objects in the bucket.
 func (i Inspector) DeletedTopics() ([]command.DeletedTopic, error) {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -38,8 +39,12 @@ type archive struct {
 	waiting  int // objects that the merger is told wait for their deletion
 }
 
-func (a *archive) Garbage() ([]command.Garbage, error) {
-	return make([]command.Garbage, a.waiting), nil
+func (a *archive) GarbageFrom(command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return func(yield func(command.Garbage, error) bool) {
+		for n := 0; n < a.waiting && yield(command.Garbage{}, nil); {
+			n++
+		}
+	}
 }
 
 func newArchive(t testing.TB, hours, perObject int64, valueBytes int) *archive {

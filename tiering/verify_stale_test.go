@@ -3,6 +3,7 @@ package tiering_test
 import (
 	"bytes"
 	"context"
+	"iter"
 	"log/slog"
 	"testing"
 	"time"
@@ -104,5 +105,42 @@ func TestAManifestObjectThatIsCollectedDuringAVerificationIsNoFinding(t *testing
 			t.Errorf("the verification must check the one remaining segment, without findings: %+v", got)
 		}
 		b.close()
+	})
+}
+
+// otherGarbage adds much garbage of the next partition, and counts how much of it is read.
+type otherGarbage struct {
+	*metastore.Store
+	read int
+}
+
+func (o *otherGarbage) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return func(yield func(command.Garbage, error) bool) {
+		for piece, err := range o.Store.GarbageFrom(first) {
+			if !yield(piece, err) {
+				return
+			}
+		}
+		other := command.Garbage{Partition: eventsID, Kind: command.ExpiredTree, To: 1 << 40}
+		other.Partition.Partition++
+		for range 1000 {
+			if o.read++; !yield(other, nil) {
+				return
+			}
+		}
+	}
+}
+
+func TestAVerificationReadsOnlyTheGarbageOfItsPartition(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := startWithManifestObjects(t)
+		defer b.close()
+		key := get[segment.Key](t)(segment.ParseKey(ofKind(b.keys(), "/seg/")[1]))
+		key.UploadID = kafka.UUID{9}
+		must(t, b.bucket.Put(t.Context(), key.String(), bytes.NewReader([]byte("x")), 1, objectstore.PutOptions{}))
+		metadata := &otherGarbage{Store: b.meta}
+		if progress := b.verifyWith(metadata, b.meta); progress.Found[verify.Unknown] != 1 || metadata.read != 1 {
+			t.Errorf("it has read %d pieces of another partition, and found %+v", metadata.read, progress.Findings)
+		}
 	})
 }

@@ -64,19 +64,24 @@ func mayHaveCovered(e *image.Erasure, key segment.Key, own kafka.UUID) bool {
 
 // awaitGarbage waits for the garbage collector to delete the segments that had left the log when the stage started.
 func (c controllerRole) awaitGarbage(e *image.Erasure) error {
-	garbage, err := c.options.Garbage.Garbage()
-	if err != nil {
+	first, found, err := c.firstGarbage(e)
+	if !found {
 		return err
 	}
-	garbage = slices.DeleteFunc(garbage, func(g command.Garbage) bool {
-		return g.Partition.ID != e.TopicID || g.Index > e.StageIndex ||
-			g.Kind != command.RemovedSegment && g.Kind != command.ExpiredTree
-	})
-	if len(garbage) == 0 {
-		return nil
-	}
-	first := garbage[0]
 	return worse(c.awaitCollector(), c.checkPins(first.Partition, first.BaseOffset, first.EndOffset))
+}
+
+func (c controllerRole) firstGarbage(e *image.Erasure) (first command.Garbage, found bool, err error) {
+	topic := command.CollectedObject{Partition: kafka.TopicIDPartition{ID: e.TopicID}}
+	for g, err := range c.options.Garbage.GarbageFrom(topic) {
+		if err != nil || g.Partition.ID != e.TopicID {
+			return first, false, err
+		}
+		if g.Index <= e.StageIndex && (g.Kind == command.RemovedSegment || g.Kind == command.ExpiredTree) {
+			return g, true, nil
+		}
+	}
+	return first, false, nil
 }
 
 func (c controllerRole) awaitCollector() error {

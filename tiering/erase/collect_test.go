@@ -2,6 +2,7 @@ package erase
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"testing"
 
@@ -14,8 +15,11 @@ type softDeleting struct{ objectstore.Bucket }
 func (softDeleting) KeptCopies(context.Context) []string { return []string{"soft-deleted objects"} }
 
 func (emptyCluster) ElapsedMs() int64                               { return 0 }
-func (emptyCluster) Garbage() ([]command.Garbage, error)            { return nil, nil }
 func (emptyCluster) DeletedTopics() ([]command.DeletedTopic, error) { return nil, nil }
+
+func (emptyCluster) GarbageFrom(command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return func(func(command.Garbage, error) bool) {}
+}
 
 func TestTheReceiptNamesCopiesThatTheStoreKeeps(t *testing.T) {
 	e := sampleErasure()

@@ -3,6 +3,7 @@ package gc
 import (
 	"context"
 	"fmt"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,7 @@ type Metadata interface {
 
 // Source says what may be deleted.
 type Source interface {
-	Garbage() ([]command.Garbage, error)
+	GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error]
 	DeletedTopics() ([]command.DeletedTopic, error)
 	Pins() ([]command.Pin, error)
 	Checkpoints() ([]command.CheckpointID, error)
@@ -148,7 +149,11 @@ func (c *Collector) Run(ctx context.Context) {
 			c.options.Logger.Log(ctx, kafka.RetryLevel(err), "garbage collection failed, retrying", "err", err)
 			wait, wake = c.dropDuring(ctx, backoff.Next()), nil
 		default:
-			wait = min(max(due, minWait), wait)
+			pause := min(time.Duration(c.Status().Waits.notDue()/1000)*pausePerThousand, wait)
+			if pause > 0 && retry.Sleep(ctx, pause) != nil {
+				return
+			}
+			wait = min(max(due, minWait), wait) - pause
 			backoff.Reset()
 		}
 		if retry.SleepUntil(ctx, wait, wake) != nil {
@@ -156,6 +161,10 @@ func (c *Collector) Run(ctx context.Context) {
 		}
 	}
 }
+
+// pausePerThousand is the least time between two rounds for every 1,000 pieces that still wait. Each round reads them
+// all, and each of them would otherwise cause one round when it is added and another when it is due.
+const pausePerThousand = 250 * time.Millisecond
 
 // minWait keeps rounds apart when time runs in smaller steps than elapsed time is counted.
 const minWait = 10 * time.Millisecond

@@ -2,7 +2,9 @@ package gc
 
 import (
 	"context"
+	"iter"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,6 +28,7 @@ type view struct {
 	live      map[string]bool // keys that are part of a log, as this node knows
 	term      atomic.Uint64   // in which it leads; 0: the others do not confirm that it does
 	collected atomic.Int64    // objects that the metadata has forgotten
+	read      atomic.Int64    // pieces of garbage
 }
 
 func (v *view) Image() *image.Image { return v.image }
@@ -41,7 +44,20 @@ func (v *view) Propose(_ context.Context, cmd command.Command) (any, error) {
 	return nil, nil
 }
 
-func (v *view) Garbage() ([]command.Garbage, error)                   { return v.garbage, nil }
+func (v *view) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error] {
+	return func(yield func(command.Garbage, error) bool) {
+		start := 0
+		if first != (command.CollectedObject{}) {
+			start = slices.IndexFunc(v.garbage, func(piece command.Garbage) bool { return piece.Object() == first })
+		}
+		for _, piece := range v.garbage[start:] {
+			if v.read.Add(1); !yield(piece, nil) {
+				return
+			}
+		}
+	}
+}
+
 func (v *view) DeletedTopics() ([]command.DeletedTopic, error)        { return nil, nil }
 func (v *view) Pins() ([]command.Pin, error)                          { return nil, nil }
 func (v *view) Checkpoints() ([]command.CheckpointID, error)          { return nil, nil }

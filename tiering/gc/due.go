@@ -62,6 +62,15 @@ type Waits struct {
 	Due         int // nothing: the next round deletes it
 }
 
+func (w Waits) plus(other Waits) Waits {
+	return Waits{
+		Grace: w.Grace + other.Grace, Checkpoints: w.Checkpoints + other.Checkpoints, Pins: w.Pins + other.Pins,
+		Due: w.Due + other.Due,
+	}
+}
+
+func (w Waits) notDue() int { return w.Grace + w.Checkpoints + w.Pins }
+
 // workload is what is due of the garbage.
 type workload struct {
 	removed []command.Garbage // whose keys follow from what is known of them

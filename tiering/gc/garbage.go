@@ -14,26 +14,60 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// collectGarbage deletes what is due of the pieces that the metastore lists, and tells when the next is.
+// pageSize is how many pieces of garbage are in memory at a time: about 2 MiB, and eight full delete requests.
+const pageSize = 8 * maxBatch
+
+// collectGarbage deletes what is due of the pieces that the metastore lists, and tells when the next is. It reads the
+// list once, in pages. A piece that is added during the round is newer than the rule's checkpoints, so it waits.
 func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, err error) {
-	garbage, err := c.options.Source.Garbage()
-	if err != nil {
-		return 0, err
+	var waits Waits
+	var failure error // ends the deletions, but not the count
+	nextMs, listed := int64(never), map[kafka.UUID]bool{}
+	for next := new(command.CollectedObject); next != nil; {
+		var page []command.Garbage
+		if page, next, err = c.readPage(*next); err != nil {
+			return 0, err
+		}
+		work := sortOut(page, r)
+		nextMs, waits = min(nextMs, work.nextMs), waits.plus(work.waits)
+		if next == nil {
+			c.metrics.pending.Set(float64(waits.notDue() + waits.Due))
+			c.setWaits(waits)
+		}
+		if failure == nil {
+			failure = c.deleteDue(ctx, work)
+		}
+		c.keepListed(listed, page)
 	}
-	c.metrics.pending.Set(float64(len(garbage)))
-	work := sortOut(garbage, r)
-	c.setWaits(work.waits)
+	c.listed = listed
+	return nextMs, failure
+}
+
+// readPage returns the pieces from one on, and the first piece of the next page if there is one.
+func (c *Collector) readPage(first command.CollectedObject) (
+	page []command.Garbage, next *command.CollectedObject, err error,
+) {
+	for piece, err := range c.options.Source.GarbageFrom(first) {
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(page) == pageSize {
+			object := piece.Object()
+			return page, &object, nil
+		}
+		page = append(page, piece)
+	}
+	return page, nil, nil
+}
+
+func (c *Collector) deleteDue(ctx context.Context, work workload) error {
 	if err := c.deleteRemoved(ctx, work.removed); err != nil {
-		return 0, err
+		return err
 	}
 	if err := c.deleteExpired(ctx, work.expired...); err != nil {
-		return 0, err
+		return err
 	}
-	if err := c.deleteLapsed(ctx, work.lapsed); err != nil {
-		return 0, err
-	}
-	c.forgetListed(garbage)
-	return work.nextMs, nil
+	return c.deleteLapsed(ctx, work.lapsed)
 }
 
 // deleteRemoved deletes objects whose keys follow from what is known of them. What is left of a topic that is deleted
@@ -286,13 +320,11 @@ func (c *Collector) find(ctx context.Context, tp kafka.TopicIDPartition, lapsed 
 	return keys, nil
 }
 
-// forgetListed keeps only what is still garbage.
-func (c *Collector) forgetListed(garbage []command.Garbage) {
-	kept := make(map[kafka.UUID]bool, len(c.listed))
-	for _, piece := range garbage {
+// keepListed adds the uploads of a page that have been looked for. Those on no page are no longer garbage.
+func (c *Collector) keepListed(kept map[kafka.UUID]bool, page []command.Garbage) {
+	for _, piece := range page {
 		if c.listed[piece.UploadID] {
 			kept[piece.UploadID] = true
 		}
 	}
-	c.listed = kept
 }

@@ -151,9 +151,13 @@ func TestTwoCheckpointsMustBeWithoutIt(t *testing.T) {
 }
 
 func TestOnlyWhatIsStillGarbageIsRemembered(t *testing.T) {
-	c := New(Options{})
+	node := knows(1)
+	node.garbage = []command.Garbage{removed(first, 2, 0), removed(first, 3, 0)}
+	c := node.collector(1, objectstore.NewMemory())
 	c.listed = map[kafka.UUID]bool{{1}: true, {2}: true}
-	c.forgetListed([]command.Garbage{lapsed(first, 2, 0, 0), lapsed(first, 3, 0, 0)})
+	if _, err := c.collectGarbage(t.Context(), rule{graceMs: 1}); err != nil {
+		t.Fatal(err)
+	}
 	var kept []kafka.UUID
 	for id := range c.listed {
 		kept = append(kept, id)

@@ -3,6 +3,7 @@ package merge
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ import (
 // Metadata is the cluster's metadata as merges need it.
 type Metadata interface {
 	Image() *image.Image
-	Garbage() ([]command.Garbage, error)
+	GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error]
 }
 
 // Partition is a partition of this broker. Its answers are those of the moment.
@@ -96,7 +97,7 @@ func (m *Merger) Run(ctx context.Context) error {
 		if retry.Sleep(ctx, m.options.Interval) != nil {
 			return nil
 		}
-		m.backlog = rewrite.NewBacklog(m.options.Metadata.Garbage)
+		m.backlog = rewrite.NewBacklog(m.options.Metadata.GarbageFrom)
 		for due := m.due(); len(due) > 0; {
 			due = m.turns(ctx, due)
 		}

@@ -140,7 +140,7 @@ func (r *Repacker) Run(ctx context.Context) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		if next := r.take(cancel); next != nil {
-			backlog := rewrite.NewBacklog(r.options.Metadata.Garbage)
+			backlog := rewrite.NewBacklog(r.options.Metadata.GarbageFrom)
 			p := &pass{Repacker: r, run: next, backlog: backlog, room: rewrite.NewRoom(1)}
 			p.packTopic(running)
 		}

@@ -3,6 +3,7 @@ package rewrite
 import (
 	"context"
 	"errors"
+	"iter"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -12,14 +13,22 @@ import (
 func TestAdmitMakesOnlyTheSelectedChecksInOrder(t *testing.T) {
 	unsaved, unreadable := errors.New("no checkpoint"), errors.New("unreadable")
 	backlog := func(objects int, err error) *Backlog {
-		return NewBacklog(func() ([]command.Garbage, error) { return make([]command.Garbage, objects), err })
+		return NewBacklog(func(command.CollectedObject) iter.Seq2[command.Garbage, error] {
+			return func(yield func(command.Garbage, error) bool) {
+				for n := 0; (n < objects || err != nil) && yield(command.Garbage{}, err); n++ {
+					if n > maxGarbage {
+						t.Fatal("the count continues beyond the limit")
+					}
+				}
+			}
+		})
 	}
 	r := New(Options{
 		Shared:       func() bool { return false },
 		Checkpointed: func(context.Context, kafka.TopicID) error { return unsaved },
 	})
 	defer r.Stop()
-	full := backlog(maxGarbage, nil)
+	full := backlog(2*maxGarbage, nil)
 	for want, checks := range map[error]Checks{
 		ErrNotShared: {SharedBucket: true, Cleaning: true, Backlog: full, Checkpoint: true},
 		ErrCleaning:  {Cleaning: true, Backlog: full, Checkpoint: true},

@@ -2,6 +2,7 @@ package rewrite
 
 import (
 	"context"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 
 const (
 	// maxGarbage is how many objects may wait for their deletion before rewrites pause. Each is a metadata entry
-	// that the collector holds in memory, some 8 MiB in all, and a backlog would make millions within the grace time.
+	// that the collector reads in every round, and a backlog would make millions within the grace time.
 	maxGarbage = 32768
 	// recountAfter is how long the partitions share one count of a full backlog.
 	recountAfter = time.Second
@@ -19,7 +20,7 @@ const (
 
 // Backlog estimates how many objects wait for their deletion. It is safe for concurrent use.
 type Backlog struct {
-	garbage func() ([]command.Garbage, error)
+	garbage func(first command.CollectedObject) iter.Seq2[command.Garbage, error]
 	objects atomic.Int64
 
 	counting  *limit.Gate // guards the field below
@@ -27,7 +28,7 @@ type Backlog struct {
 }
 
 // NewBacklog returns a backlog that is counted when it is first needed.
-func NewBacklog(garbage func() ([]command.Garbage, error)) *Backlog {
+func NewBacklog(garbage func(first command.CollectedObject) iter.Seq2[command.Garbage, error]) *Backlog {
 	return &Backlog{garbage: garbage, counting: limit.NewGate(1)}
 }
 
@@ -38,11 +39,16 @@ func (b *Backlog) full(ctx context.Context) (bool, error) {
 	}
 	defer b.counting.Leave()
 	if b.countedAt.IsZero() || b.objects.Load() >= maxGarbage && time.Since(b.countedAt) >= recountAfter {
-		garbage, err := b.garbage()
-		if err != nil {
-			return false, err
+		var objects int64
+		for _, err := range b.garbage(command.CollectedObject{}) {
+			if err != nil {
+				return false, err
+			}
+			if objects++; objects == maxGarbage {
+				break
+			}
 		}
-		b.objects.Store(int64(len(garbage)))
+		b.objects.Store(objects)
 		b.countedAt = time.Now()
 	}
 	return b.objects.Load() >= maxGarbage, nil

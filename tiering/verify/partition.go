@@ -314,21 +314,15 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	if err := p.options.Metadata.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	if err := p.garbage.Enter(ctx); err != nil {
-		return nil, err
-	}
-	defer p.garbage.Leave()
 	reserved, err := p.options.Metadata.Reserved(p.tp)
 	if err != nil {
 		return nil, err
 	}
-	garbage, err := p.options.Metadata.Garbage()
-	if err != nil {
+	if keys, err = p.withoutGarbage(keys); err != nil {
 		return nil, err
 	}
 	for _, key := range keys {
-		isGarbage := slices.ContainsFunc(garbage, func(piece command.Garbage) bool { return p.waits(piece, key) })
-		if isGarbage || slices.Contains(reserved, key.UploadID) {
+		if slices.Contains(reserved, key.UploadID) {
 			continue
 		}
 		known, err := p.options.Manifests.Has(ctx, key)
@@ -342,21 +336,37 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	return unknown, nil
 }
 
-// waits reports whether a piece of garbage is about an object.
-func (p *partition) waits(piece command.Garbage, key segment.Key) bool {
-	if piece.Partition != p.tp {
-		return false
+// withoutGarbage removes the keys of objects that wait for deletion. It reads only the partition's own garbage.
+func (p *partition) withoutGarbage(keys []segment.Key) ([]segment.Key, error) {
+	remaining := map[kafka.UUID]bool{}
+	for _, key := range keys {
+		remaining[key.UploadID] = true
 	}
-	switch piece.Kind {
-	case command.ExpiredTree:
-		if piece.Whole {
-			return key.BaseOffset >= piece.Tree.BaseOffset && key.EndOffset <= piece.Tree.EndOffset
+	for piece, err := range p.options.Metadata.GarbageFrom(command.CollectedObject{Partition: p.tp}) {
+		if err != nil {
+			return nil, err
 		}
-		return key.Kind == segment.KindSegment && key.EndOffset > piece.From && key.EndOffset <= piece.To
-	case command.ReplacedManifest:
-		return piece.Tree.UploadID == key.UploadID
+		if piece.Partition != p.tp {
+			break
+		}
+		switch piece.Kind {
+		case command.ExpiredTree:
+			keys = slices.DeleteFunc(keys, func(key segment.Key) bool { return expiredWith(piece, key) })
+		case command.ReplacedManifest:
+			delete(remaining, piece.Tree.UploadID)
+		default:
+			delete(remaining, piece.UploadID)
+		}
 	}
-	return piece.UploadID == key.UploadID
+	return slices.DeleteFunc(keys, func(key segment.Key) bool { return !remaining[key.UploadID] }), nil
+}
+
+// expiredWith reports whether an object is deleted with an expired part of the manifest.
+func expiredWith(piece command.Garbage, key segment.Key) bool {
+	if piece.Whole {
+		return key.BaseOffset >= piece.Tree.BaseOffset && key.EndOffset <= piece.Tree.EndOffset
+	}
+	return key.Kind == segment.KindSegment && key.EndOffset > piece.From && key.EndOffset <= piece.To
 }
 
 func (p *partition) finding(kind Kind, item command.Item, key, detail string) []Finding {

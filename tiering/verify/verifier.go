@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -27,7 +27,7 @@ type Metadata interface {
 	Image() *image.Image
 	// WaitReady returns once all that had been acknowledged is known here: the controller may be another node.
 	WaitReady(ctx context.Context) error
-	Garbage() ([]command.Garbage, error)
+	GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error]
 	// Reserved lists the upload ids of a partition under which there may be an object that is not committed yet.
 	Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 }
@@ -148,7 +148,6 @@ type Verifier struct {
 	*Examiner
 	options   Options
 	metrics   metrics
-	garbage   *limit.Gate           // for one copy of the list of garbage
 	wake      chan struct{}         // has room for one: there may be something new to do
 	requested func(context.Context) // may be nil
 
@@ -164,7 +163,7 @@ type flow struct{}
 func New(options Options) *Verifier {
 	v := &Verifier{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
-		Examiner: NewExaminer(options.Bucket, options.BytesPerSecond, options.Heavy), garbage: limit.NewGate(1),
+		Examiner: NewExaminer(options.Bucket, options.BytesPerSecond, options.Heavy),
 	}
 	v.onRead = v.read
 	v.load()
