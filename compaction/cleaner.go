@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,7 @@ type Cleaner struct {
 	options Options
 	metrics *metrics
 	budget  *limit.Bytes // that all workers share
+	busy    atomic.Int64 // workers that have a log to clean
 
 	mu      sync.Mutex // guards the fields below
 	config  Config
@@ -109,13 +111,11 @@ func (c *Cleaner) Run(ctx context.Context) error {
 		c.mu.Unlock()
 		generation, cancel := context.WithCancel(ctx)
 		var workers errgroup.Group
-		if config.Enable {
-			for range config.Threads {
-				workers.Go(func() error {
-					c.work(generation, config)
-					return nil
-				})
-			}
+		for _, as := range config.roles() {
+			workers.Go(func() error {
+				c.work(generation, config, as)
+				return nil
+			})
 		}
 		select {
 		case <-ctx.Done():
@@ -127,22 +127,21 @@ func (c *Cleaner) Run(ctx context.Context) error {
 	return nil
 }
 
-// minWorkerBytes is what a worker has for keys however many of them share the memory: threads may be added at any time.
-const minWorkerBytes = 1 << 20
-
 // work is one worker.
-func (c *Cleaner) work(ctx context.Context, config Config) {
+func (c *Cleaner) work(ctx context.Context, config Config, as role) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		c.mu.Lock()
 		woken := c.woken
 		c.mu.Unlock()
-		if first, found := c.pick(time.Now()); found {
-			c.cleanAll(ctx, config, first)
-			if ctx.Err() != nil {
-				return
+		if as == regular || c.busy.Load() == int64(config.Threads) {
+			if first, found := c.pick(time.Now(), as); found {
+				c.cleanAll(ctx, config, as, first)
 			}
+		}
+		if ctx.Err() != nil {
+			return
 		}
 		timer.Reset(c.untilNextLook())
 		select {
@@ -172,14 +171,16 @@ func (c *Cleaner) untilNextLook() time.Duration {
 
 // cleanAll cleans logs, beginning with the first, until there is no more work. So long it has memory for keys: so much
 // of it at rest keeps the collector from looking for garbage.
-func (c *Cleaner) cleanAll(ctx context.Context, config Config, first picked) {
-	memory := newWorkspace(max(config.DedupeBufferBytes/int64(config.Threads), minWorkerBytes), config.LoadFactor)
+func (c *Cleaner) cleanAll(ctx context.Context, config Config, as role, first picked) {
+	c.busy.Add(1)
+	defer c.busy.Add(-1)
+	memory := newWorkspace(config.mapBytes(as), config.LoadFactor)
 	for next, found := first, true; found; {
 		c.clean(ctx, next, memory) // also if ctx has ended: it is marked
 		if ctx.Err() != nil {
 			return
 		}
-		next, found = c.pick(time.Now())
+		next, found = c.pick(time.Now(), as)
 	}
 }
 
@@ -200,12 +201,15 @@ type seen struct {
 }
 
 // look looks at all logs that nobody cleans. It holds no lock meanwhile: what is in the bucket may have to be loaded.
-func (c *Cleaner) look(now time.Time) (all []seen) {
+func (c *Cleaner) look(now time.Time, as role) (all []seen) {
 	partitions := c.options.Partitions()
 	c.mu.Lock()
 	c.forget(partitions)
 	c.mu.Unlock()
 	for _, tp := range partitions {
+		if as == standby && !kafka.IsInternalTopic(tp.Topic) {
+			continue
+		}
 		for i, log := range c.options.Find(tp) {
 			at := seen{picked: picked{target: target{tp, storage.Copy(i)}, log: log}}
 			if !c.free(&at, now) {
@@ -248,17 +252,19 @@ func (c *Cleaner) leaveRemoteAlone(now time.Time) {
 
 // pick takes the log that needs cleaning most: one that somebody asks for, then one with records that have waited
 // beyond max.compaction.lag.ms, then the dirtiest. It is marked, so that no other worker takes it.
-func (c *Cleaner) pick(now time.Time) (best picked, found bool) {
-	all := c.look(now)
+func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
+	all := c.look(now, as)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.awaited = false
-	c.expireFailures(all, now)
+	if as == regular { // it has seen all logs
+		c.awaited = false
+		c.expireFailures(all, now)
+	}
 	var bestAt candidate
 	for _, at := range all {
 		job := c.job(at.target)
 		failed := job.failure != nil && job.begin == at.begin
-		if job.cleaning || failed && (job.retryAt.IsZero() || now.Before(job.retryAt)) {
+		if job.cleaning || failed && !job.mayRetry(now) {
 			continue
 		}
 		if !failed { // otherwise it is reported until a pass succeeds

@@ -295,12 +295,12 @@ func TestTheEndOfAWorkerLeavesNoLogMarked(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	partitions := p.options.Partitions
-	first, found := p.pick(time.Now())
+	first, found := p.pick(time.Now(), regular)
 	p.options.Partitions = func() []kafka.TopicPartition {
 		cancel() // the first log is cleaned, the next one is being picked
 		return partitions()
 	}
-	p.cleanAll(ctx, poolConfig(), first)
+	p.cleanAll(ctx, poolConfig(), regular, first)
 	if !found || ctx.Err() == nil {
 		t.Fatal("no log was dirty, or no second one was looked for")
 	}

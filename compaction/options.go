@@ -18,6 +18,9 @@ type Config struct {
 	LoadFactor        float64       // log.cleaner.io.buffer.load.factor
 	MaxBytesPerSecond float64       // log.cleaner.io.max.bytes.per.second, of all workers together
 	Backoff           time.Duration // log.cleaner.backoff.ms: between two looks when there is nothing to clean
+	// Standby adds a worker that cleans the internal topics while all Threads are busy. It is set unless
+	// log.cleaner.threads is.
+	Standby bool
 }
 
 // Options are what a Cleaner is made of.

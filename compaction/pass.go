@@ -119,13 +119,15 @@ func (p *pass) run(ctx context.Context) (err error) {
 }
 
 // mapKeys fills the map with the keys of the dirty part. A small part gets a small map; if that was too small after
-// all, since records that compress well are smaller than any in clear, it begins again with all the memory.
+// all, since records that compress well are smaller than any in clear, it begins again with a larger one.
 func (p *pass) mapKeys(ctx context.Context, dirtyBytes int64) error {
-	p.keys.reset(dirtyBytes / minRecordBytes)
+	// There are no more keys than offsets. Twice as many keep the map half empty, and so fast.
+	ample := 2 * min(p.stats.TargetOffset-p.stats.StartOffset, maxKeys)
+	p.keys.reset(min(dirtyBytes/minRecordBytes, ample))
 	full, err := p.mapSegments(ctx)
 	if full && err == nil && p.keys.hasMore() {
 		p.stats.MapBytesRead = 0
-		p.keys.reset(maxKeys)
+		p.keys.reset(ample)
 		_, err = p.mapSegments(ctx)
 	}
 	return err

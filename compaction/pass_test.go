@@ -64,7 +64,7 @@ func TestCO04MoreKeysThanMemoryTakeSeveralPasses(t *testing.T) {
 	}
 }
 
-// Records that compress well are more than a small map expects: the pass takes all its memory instead of ending.
+// Records that compress well are more than a small map expects: the pass takes more memory instead of ending.
 func TestASmallMapGrows(t *testing.T) {
 	const keys = 1 << 16
 	log := logOf(record.Zstd, keys, keys, 1<<14, 0)
@@ -75,6 +75,15 @@ func TestASmallMapGrows(t *testing.T) {
 	stats, err := clean(t.Context(), log, work, passOptions{})
 	if err != nil || stats.EndOffset != keys || stats.MapBytesRead != log.segments[0].Size {
 		t.Fatalf("%+v, %v", stats, err)
+	}
+}
+
+func TestLargeRecordsGetASmallMap(t *testing.T) {
+	const records = 1000
+	work := newWorkspace(1<<30, 0.9)
+	stats, err := clean(t.Context(), logOf(record.None, records, records, 10, 1000), work, passOptions{})
+	if slots := cap(work.keys.used); err != nil || stats.EndOffset != records || slots > 3*records+tailSlots {
+		t.Errorf("%d slots for %d records: %+v, %v", slots, records, stats, err)
 	}
 }
 

@@ -12,10 +12,13 @@ const (
 	repairWaitFactor = 50
 )
 
+// mayRetry reports whether the time has come to try a log again that was set aside.
+func (j *job) mayRetry(now time.Time) bool { return !j.retryAt.IsZero() && !now.Before(j.retryAt) }
+
 // expireFailures forgets the failures whose retry finds nothing to do, as on a former leader. It needs mu.
 func (c *Cleaner) expireFailures(all []seen, now time.Time) {
 	for of, job := range c.jobs {
-		if job.failure != nil && !job.cleaning && !job.retryAt.IsZero() && !now.Before(job.retryAt) &&
+		if job.failure != nil && !job.cleaning && job.mayRetry(now) &&
 			!slices.ContainsFunc(all, func(at seen) bool { return at.target == of && at.assessed.Due(at.minRatio) }) {
 			job.failure = nil
 		}

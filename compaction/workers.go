@@ -1,0 +1,46 @@
+package compaction
+
+import "slices"
+
+// role says which logs a worker cleans.
+type role int
+
+const (
+	regular role = iota // all
+	// standby cleans only the internal topics, and only while all regular workers are busy. A pass over a large log can
+	// take hours, and coordinators would load all that their logs have gained in that time.
+	standby
+)
+
+const (
+	// minWorkerBytes is what a worker has for keys however many of them share the memory: threads may be added at any
+	// time.
+	minWorkerBytes = 1 << 20
+	// standbyShare divides the memory for the standby worker. A sixteenth of 128 MiB holds 300,000 keys, far more than a
+	// partition of an internal topic usually has.
+	standbyShare = 16
+)
+
+// roles returns one role for each worker.
+func (c Config) roles() []role {
+	if !c.Enable || c.Threads <= 0 {
+		return nil
+	}
+	roles := slices.Repeat([]role{regular}, c.Threads)
+	if c.Standby {
+		roles = append(roles, standby)
+	}
+	return roles
+}
+
+// mapBytes returns a worker's share of the memory for keys.
+func (c Config) mapBytes(of role) int64 {
+	var bytes int64
+	if c.Standby {
+		bytes = c.DedupeBufferBytes / standbyShare
+	}
+	if of == regular {
+		bytes = (c.DedupeBufferBytes - bytes) / int64(c.Threads)
+	}
+	return max(bytes, minWorkerBytes)
+}
