@@ -31,8 +31,8 @@ type Budget struct {
 	share   share
 	width   int // how many times a small step and a small turn
 	began   time.Time
-	disk    chan struct{} // holds one while a step is at the disk
-	buffers sync.Pool     // of *[loadStep]byte
+	disks   []disk
+	buffers sync.Pool // of *[loadStep]byte
 
 	// Times since began.
 	liveUntil atomic.Int64
@@ -47,7 +47,7 @@ type Budget struct {
 func New(machine Machine) *Budget {
 	return &Budget{
 		machine: machine, share: share{busy: machine.Busy}, width: min(machine.Processors, largeStep/smallStep),
-		began: time.Now(), disk: make(chan struct{}, 1),
+		began: time.Now(), disks: newDisks(machine),
 		buffers: sync.Pool{New: func() any { return new([loadStep]byte) }},
 	}
 }

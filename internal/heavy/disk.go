@@ -2,6 +2,8 @@ package heavy
 
 import (
 	"errors"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/internal/vfs"
@@ -17,12 +19,39 @@ const (
 	loadStep = 256 << 10
 )
 
-// atDisk runs a step that waits for the disk. Beside live traffic there is one of them at a time.
-func (b *Budget) atDisk(step func()) {
+// disk limits the steps at one disk.
+type disk struct {
+	prefix string        // of the names of its files
+	steps  chan struct{} // holds one for each step that is at the disk
+}
+
+func newDisks(machine Machine) []disk {
+	disks := make([]disk, max(len(machine.Disks), 1))
+	for i := range disks {
+		disks[i].steps = make(chan struct{}, max(machine.DiskSteps, 1))
+	}
+	for i, dir := range machine.Disks {
+		disks[i].prefix = path.Clean(dir) + "/"
+	}
+	return disks
+}
+
+func (b *Budget) diskOf(file vfs.File) disk {
+	for _, d := range b.disks[1:] {
+		if strings.HasPrefix(file.Name(), d.prefix) {
+			return d
+		}
+	}
+	return b.disks[0]
+}
+
+// atDisk runs a step that waits for the disk of a file. Beside live traffic, steps take turns at each disk.
+func (b *Budget) atDisk(file vfs.File, step func()) {
 	if b.Shared() {
+		steps := b.diskOf(file).steps
 		select {
-		case b.disk <- struct{}{}:
-			defer func() { <-b.disk }()
+		case steps <- struct{}{}:
+			defer func() { <-steps }()
 		case <-time.After(diskPatience):
 		}
 	}
@@ -89,7 +118,7 @@ func (f *steppedFile) ReadAt(p []byte, off int64) (read int, err error) {
 }
 
 func (f *steppedFile) readFromDisk(p []byte, off int64) (n int, err error) {
-	f.budget.atDisk(func() { n, err = vfs.ReadFromDisk(f.File, p, off) })
+	f.budget.atDisk(f.File, func() { n, err = vfs.ReadFromDisk(f.File, p, off) })
 	return n, err
 }
 
@@ -109,7 +138,7 @@ func (f *steppedFile) WriteAt(p []byte, off int64) (written int, err error) {
 
 func (f *steppedFile) writeBack(from, to int64) (err error) {
 	if from < to && f.budget.Shared() {
-		f.budget.atDisk(func() { err = vfs.WriteBack(f.File, from, to-from) })
+		f.budget.atDisk(f.File, func() { err = vfs.WriteBack(f.File, from, to-from) })
 	}
 	return err
 }

@@ -61,7 +61,10 @@ type farFile struct {
 	vfs.File
 	size  int64
 	takes time.Duration
+	name  string
 }
+
+func (f farFile) Name() string { return f.name }
 
 func (farFile) ReadResident([]byte, int64) (int, error) { return 0, vfs.ErrNotResident }
 
@@ -99,6 +102,35 @@ func TestBesideLiveTrafficStepsTakeTurnsAtTheDisk(t *testing.T) {
 	})
 }
 
+func TestEachDiskHasItsOwnTurns(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		steps int
+		files []string
+		turns time.Duration
+	}{
+		{"three disks work at once", 1, []string{"/a/t-0/log", "/b/t-1/log", "c/t-2/log"}, 1},
+		{"an idle disk lends no turn", 1, []string{"/b/t-0/log", "/b/t-1/log", "/b/t-2/log"}, 3},
+		{"other files share the first disk", 1, []string{"/a/t-0/log", "/cache/1", "/bb/1"}, 3},
+		{"a disk takes two steps", 2, []string{"/b/1", "/b/2", "/b/3", "/b/4"}, 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			machine := InMemory()
+			machine.Disks, machine.DiskSteps = []string{"/a", "/b/", "./c"}, test.steps
+			b, began := New(machine), time.Now()
+			b.BeginLive(1)
+			b.EndLive()
+			var readers sync.WaitGroup
+			for _, name := range test.files {
+				readers.Go(func() { b.File(farFile{size: 1, takes: time.Millisecond, name: name}).ReadAt([]byte{0}, 0) })
+			}
+			if readers.Wait(); time.Since(began) != test.turns*time.Millisecond {
+				t.Errorf("%s: the reads took %v, want %d ms", test.name, time.Since(began), test.turns)
+			}
+		})
+	}
+}
+
 // Somebody else keeps the disk, so each visit to it shows as a wait.
 func TestBesideLiveTrafficEachFullStepOfAWriteGoesToTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -108,7 +140,7 @@ func TestBesideLiveTrafficEachFullStepOfAWriteGoesToTheDisk(t *testing.T) {
 		}
 		defer file.Close()
 		visits := func(b *Budget, position int64) bool {
-			b.disk <- struct{}{}
+			b.disks[0].steps <- struct{}{}
 			began := time.Now()
 			if _, err := b.File(file).WriteAt([]byte{1}, position); err != nil {
 				t.Fatal(err)

@@ -13,6 +13,10 @@ import (
 type Machine struct {
 	// Processors is how many goroutines run at a time.
 	Processors int
+	// Disks has one directory for each disk. Files in none of them count as on the first.
+	Disks []string
+	// DiskSteps is how many steps each disk takes at a time beside live traffic; at least one.
+	DiskSteps int
 	// GiveWay lets everything else run that can, and tells how long that took.
 	GiveWay func() time.Duration
 	// Busy tells for how long the process would have had to use all processor time that it may have, to use what it has.
