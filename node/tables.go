@@ -33,7 +33,7 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 		Config: tables.Config{
 			Warehouse: warehouseOf(cfg), Catalog: cfg.Export.Catalog, Store: pins.Store,
 			Scratch: path.Join(cfg.DataDir, "export"), LeaveBytes: 2 * cfg.Log.ReserveBytes,
-			NamedRegistry: len(cfg.Messages.Registry.URLs) > 0,
+			NamedRegistry: len(cfg.Messages.Registry.URLs) > 0, Jobs: cfg.Background.TableJobs,
 		},
 		Permit:  func(ctx context.Context) error { return mayExport(ctx, b, h) },
 		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,

@@ -44,6 +44,8 @@ type Config struct {
 	// Scratch is the directory for temporary files, on whose disk LeaveBytes must stay free.
 	Scratch    string
 	LeaveBytes int64
+	// Jobs is the number of files that one table writes in parallel.
+	Jobs int
 }
 
 // Table is a topic and its table.

@@ -31,7 +31,7 @@ func withExporter() firn.Dependencies {
 		}
 	}
 	return firn.Dependencies{Exporter: worker.InProcess(worker.Options{
-		FS: vfs.NewMem(), Jobs: 1, Runner: export.Runner{Host: "test"}, IsDead: func(export.Runner) bool { return false },
+		FS: vfs.NewMem(), Runner: export.Runner{Host: "test"}, IsDead: func(export.Runner) bool { return false },
 		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
 			options.Store = deps()
 			return catalog.Open(ctx, options)

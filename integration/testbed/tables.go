@@ -29,7 +29,7 @@ func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 		return deps
 	}
 	deps.Exporter = worker.InProcess(worker.Options{
-		FS: vfs.NewMem(), Jobs: 1, Runner: export.Runner{Host: host}, IsDead: func(export.Runner) bool { return false },
+		FS: vfs.NewMem(), Runner: export.Runner{Host: host}, IsDead: func(export.Runner) bool { return false },
 		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
 			name := strings.TrimPrefix(options.To, SharedStore+"/lake/")
 			if name == "sick/hangs" {

@@ -18,7 +18,7 @@ func brokerLogRows() []row {
 			"Milliseconds that the log cleaner sleeps when there is nothing to clean."},
 		{"log.cleaner.dedupe.buffer.size", Long, "134217728", ClusterWide, atLeast(1 << 20), Acts,
 			"Bytes of memory for the offset maps of all log cleaner threads. " +
-				"The default is lower on a node with little memory."},
+				"The default follows the node's memory."},
 		{"log.cleaner.delete.retention.ms", Long, "86400000", ClusterWide, atLeast(0), Acts,
 			"Default of delete.retention.ms."},
 		{"log.cleaner.enable", Boolean, "true", ReadOnly, nil, Acts,
@@ -36,7 +36,8 @@ func brokerLogRows() []row {
 		{"log.cleaner.min.compaction.lag.ms", Long, "0", ClusterWide, atLeast(0), Acts,
 			"Default of min.compaction.lag.ms."},
 		{"log.cleaner.threads", Int, "1", ClusterWide, atLeast(0), Acts,
-			"Number of log cleaner threads."},
+			"Number of log cleaner threads. The default follows the node's cores and memory, and has an extra thread " +
+				"for internal topics."},
 		{"log.cleanup.policy", List, "delete", ClusterWide, listOf("compact", "delete"), Acts,
 			"Default of cleanup.policy."},
 		{"log.dir", List, "/tmp/kafka-logs", ReadOnly, nil, Acts,

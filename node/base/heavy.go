@@ -16,6 +16,7 @@ func (o *Options) newHeavy(parts *lifecycle.Parts) *heavy.Budget {
 		machine, release = heavy.ThisMachine()
 		parts.OnClose("the background work scheduler", release)
 	}
+	machine.Disks, machine.DiskSteps = o.Config.LogDirs, o.Config.Background.DiskOperations
 	budget := heavy.New(machine)
 	if o.Registerer != nil {
 		o.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{

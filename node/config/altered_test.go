@@ -36,6 +36,7 @@ func TestAlteredSettings(t *testing.T) {
 		map[string]string{"remote.log.reader.threads": "8", "remote.list.offsets.request.timeout.ms": "soon",
 			"max.connections.per.ip": "1", "max.connections.per.ip.overrides": ""})
 	want := start
+	want.Cleaner.Standby = false
 	want.Tier.FetchConcurrency, want.Tier.FetchMaxWait = 8, 700*time.Millisecond
 	want.Server.MaxConnectionsPerIP, want.Server.MaxConnectionsPerIPOverrides = 2, nil
 	if diff := cmp.Diff(want, altered, cmpopts.IgnoreFields(Config{}, "Settings"), cmpopts.EquateEmpty()); diff != "" {

@@ -89,6 +89,8 @@ type Config struct {
 	Log LogConfig
 	// Cleaner is how logs are compacted (log.cleaner.*).
 	Cleaner compaction.Config
+	// Background is how much other background work runs at a time.
+	Background BackgroundConfig
 	// Topics holds the defaults of new topics.
 	Topics TopicsConfig
 	// Groups is how groups are kept (group.*, offsets.retention.*, …).
@@ -320,11 +322,12 @@ func Load(sources Sources) (Config, error) {
 		settings.warn("%s is ignored because this node has already run without it: to use it, pass it with --config", unread)
 	}
 	settings.noteEffects()
-	settings.fitMemory(sources.MemoryBytes)
+	background := settings.fitMachine(sources)
 	r := &reader{settings: settings, read: map[string]bool{}, container: sources.container()}
 	r.mountedFile = mounted
 	r.loginFile.name = jaas.FileIn(sources.Environ)
 	cfg := r.config()
+	cfg.Background = background
 	r.addScram(&cfg, sources.AddScram)
 	if err := errors.Join(r.errs...); err != nil {
 		return Config{}, settings.Scrubbed(err)

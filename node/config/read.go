@@ -56,6 +56,9 @@ func (r *reader) config() Config {
 	if _, explicit := r.settings.Lookup("remote.log.manager.copier.thread.pool.size"); !explicit {
 		cfg.Tier.UploadConcurrency = 0
 	}
+	if _, explicit := r.settings.Lookup("log.cleaner.threads"); !explicit {
+		cfg.Cleaner.Standby = true
+	}
 	return cfg
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -21,6 +22,17 @@ func into[T any](field *T, parse func(text string) (T, error)) func(text string)
 		value, err := parse(text)
 		if err == nil {
 			*field = value
+		}
+		return err
+	}
+}
+
+// cleanerThreads sets an exact number of threads, without the standby worker of the default.
+func cleanerThreads(cleaner *compaction.Config) func(text string) error {
+	return func(text string) error {
+		threads, err := integer[int](text)
+		if err == nil {
+			cleaner.Threads, cleaner.Standby = threads, false
 		}
 		return err
 	}

@@ -26,6 +26,9 @@ type Sources struct {
 	// MemoryBytes is the memory that the node may use. The defaults of its memory limits follow it, down and up. With 0
 	// they are fixed: loading a configuration never looks at the machine's memory.
 	MemoryBytes int64
+	// Processors is how many cores the node may use. The default concurrency of background work follows it, as far as
+	// the memory allows. With 0 it is fixed.
+	Processors int
 	// AddScram is what --add-scram said: users for a cluster that has none, as kafka-storage.sh takes them.
 	AddScram []string
 

@@ -79,7 +79,7 @@ func logRows(c *Config) []row {
 		{"producer.id.expiration.ms", into(&c.Log.ProducerIDExpiration, milliseconds)},
 		{"replica.alter.log.dirs.io.max.bytes.per.second", into(&c.Log.MoveBytesPerSecond, settings.ParseLong)},
 		{"log.cleaner.enable", into(&c.Cleaner.Enable, settings.ParseBool)},
-		{"log.cleaner.threads", into(&c.Cleaner.Threads, integer)},
+		{"log.cleaner.threads", cleanerThreads(&c.Cleaner)},
 		{"log.cleaner.dedupe.buffer.size", into(&c.Cleaner.DedupeBufferBytes, settings.ParseLong)},
 		{"log.cleaner.io.buffer.load.factor", into(&c.Cleaner.LoadFactor, loadFactor)},
 		{"log.cleaner.io.max.bytes.per.second", into(&c.Cleaner.MaxBytesPerSecond, settings.ParseDouble)},

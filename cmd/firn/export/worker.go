@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,9 +18,6 @@ import (
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
-
-// maxWorkerJobs bounds the memory of one table's export on a large machine.
-const maxWorkerJobs = 4
 
 // WorkerCommand is the process that a node starts for the topics with firn.export.table.
 func WorkerCommand() *cobra.Command {
@@ -54,7 +50,7 @@ func WorkerCommand() *cobra.Command {
 
 func workerOptions() worker.Options {
 	return worker.Options{
-		FS: vfs.OS(), Jobs: min(max(runtime.GOMAXPROCS(0)/2, 1), maxWorkerJobs), Runner: thisRunner(), IsDead: isDead,
+		FS: vfs.OS(), Runner: thisRunner(), IsDead: isDead,
 		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
 			options.Store = storeDependencies(io.Discard)
 			return catalog.Open(ctx, options)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +34,8 @@ func addNodeFlags(cmd *cobra.Command) *nodeFlags {
 // load reads the file, the environment and the flags.
 func (f *nodeFlags) load() (firn.Config, error) {
 	sources := firn.Sources{
-		Environ: os.Environ(), Set: f.set, DataDir: f.dataDir, MemoryBytes: findMemory().bytes(), AddScram: f.addScram,
+		Environ: os.Environ(), Set: f.set, DataDir: f.dataDir, AddScram: f.addScram,
+		MemoryBytes: findMemory().bytes(), Processors: runtime.GOMAXPROCS(0),
 	}
 	if f.file != "" {
 		if err := sources.ReadFile(f.file); err != nil {

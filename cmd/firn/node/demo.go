@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -89,7 +90,9 @@ func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
 	if store != "" {
 		settings = append(settings, "firn.object.store="+store)
 	}
-	cfg, err := firn.LoadConfig(firn.Sources{DataDir: dir, Set: settings, MemoryBytes: findMemory().bytes()})
+	cfg, err := firn.LoadConfig(firn.Sources{
+		DataDir: dir, Set: settings, MemoryBytes: findMemory().bytes(), Processors: runtime.GOMAXPROCS(0),
+	})
 	if err != nil {
 		return cfg, fmt.Errorf("configure the demo's broker: %w", err)
 	}

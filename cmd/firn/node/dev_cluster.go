@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,6 +116,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 	)
 	return firn.LoadConfig(firn.Sources{
 		DataDir: c.folder(id), Set: set, MemoryBytes: findMemory().bytes() / int64(c.brokers),
+		Processors: runtime.GOMAXPROCS(0) / c.brokers,
 	})
 }
 

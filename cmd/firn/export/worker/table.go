@@ -110,7 +110,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) },
 	}
 	request := export.Request{
-		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: t.Jobs,
+		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: config.Jobs,
 		Layout: export.Layout{NamedRegistry: config.NamedRegistry && spec.Schema == export.SchemaRegistry},
 	}
 	for name, value := range spec.Options() {

@@ -22,9 +22,7 @@ const retryMin, retryMax = time.Second, time.Minute
 // Options are what the process uses besides its node.
 type Options struct {
 	// FS holds the scratch files.
-	FS vfs.FS
-	// Jobs is the number of files that one table writes in parallel.
-	Jobs   int
+	FS     vfs.FS
 	Runner export.Runner
 	IsDead func(export.Runner) bool
 	// OpenTable is catalog.Open, but supplies the options' Store.

@@ -85,8 +85,8 @@ func TestWhatSomebodyHasSetIsNotFittedToMemory(t *testing.T) {
 
 func TestMemoryDefaultsFollowTheMachineAndAreDescribed(t *testing.T) {
 	for memory, want := range map[int64][4]int64{ // in MiB
-		512: {64, 8, 64, 64}, 2 << 10: {256, 32, 128, 128}, 4 << 10: {512, 64, 256, 128}, 8 << 10: {1024, 128, 512, 128},
-		64 << 10: {2048, 128, 4096, 128}, 1 << 20: {4096, 128, 8192, 128},
+		512: {64, 8, 64, 64}, 2 << 10: {256, 32, 128, 128}, 4 << 10: {512, 64, 256, 384}, 8 << 10: {1024, 128, 512, 896},
+		64 << 10: {2048, 128, 4096, 8064}, 1 << 20: {4096, 128, 8192, 12288},
 	} {
 		cfg := load(t, Sources{MemoryBytes: memory << 20})
 		described := map[string]settings.Entry{}
@@ -123,6 +123,50 @@ func TestMemorySettingsStayExactOnALargeMachine(t *testing.T) {
 			if got := longOf(t, cfg, name); got != want || strings.Contains(noticesOf(cfg), name+"=") {
 				t.Errorf("%s was set to %d and is %d, with the notices %q", name, want, got, noticesOf(cfg))
 			}
+		}
+	}
+}
+
+func TestBackgroundWorkFollowsTheMachine(t *testing.T) {
+	for _, test := range []struct {
+		name                          string
+		gib                           int64
+		processors                    int
+		set                           string
+		threads, diskOperations, jobs int
+	}{
+		{name: "an embedded node", threads: 1, diskOperations: 1, jobs: 1},
+		{name: "only the memory is known", gib: 256, threads: 1, diskOperations: 1, jobs: 1},
+		{name: "only the cores are known", processors: 32, threads: 1, diskOperations: 4, jobs: 4},
+		{name: "a small machine", gib: 4, processors: 2, threads: 1, diskOperations: 1, jobs: 1},
+		{name: "a medium machine", gib: 14, processors: 8, threads: 1, diskOperations: 1, jobs: 4},
+		{name: "a large machine", gib: 115, processors: 32, threads: 8, diskOperations: 4, jobs: 8},
+		{name: "a huge machine", gib: 1024, processors: 256, threads: 8, diskOperations: 4, jobs: 16},
+		{name: "many cores with little memory", gib: 1, processors: 32, threads: 1, diskOperations: 4, jobs: 1},
+		{name: "set threads stay", gib: 115, processors: 32, set: "log.cleaner.threads=1", threads: 1, diskOperations: 4, jobs: 8},
+		{name: "a set buffer is not divided into small maps", gib: 115, processors: 32,
+			set: "log.cleaner.dedupe.buffer.size=134217728", threads: 1, diskOperations: 4, jobs: 8},
+	} {
+		cfg := load(t, Sources{MemoryBytes: test.gib << 30, Processors: test.processors, Set: strings.Fields(test.set)})
+		if want := (BackgroundConfig{DiskOperations: test.diskOperations, TableJobs: test.jobs}); cfg.Background != want {
+			t.Errorf("%s: %+v, want %+v", test.name, cfg.Background, want)
+		}
+		if cfg.Cleaner.Threads != test.threads || longOf(t, cfg, "log.cleaner.threads") != int64(test.threads) ||
+			cfg.Cleaner.Standby == strings.Contains(test.set, "threads") {
+			t.Errorf("%s: %+v, want %d threads", test.name, cfg.Cleaner, test.threads)
+		}
+	}
+}
+
+// The terms are those of the sizing guide, with two tables that backfill. A fifth is left for all else.
+func TestAllDefaultsTogetherFitTheMachine(t *testing.T) {
+	for bytes := int64(4 << 30); bytes <= 1<<40; bytes += bytes / 4 {
+		cfg := load(t, Sources{MemoryBytes: bytes, Processors: 256})
+		together := 2*cfg.Server.MaxInFlightBytes + cfg.Server.MaxPooledBytes + 2*cfg.Tier.FetchMemoryBytes +
+			cfg.Cleaner.DedupeBufferBytes + int64(cfg.Cleaner.Threads+1)*36<<20 +
+			2*int64(cfg.Background.TableJobs)*tableJobMemory
+		if together > bytes*4/5 {
+			t.Errorf("with %d MiB, the limits add up to %d MiB", bytes>>20, together>>20)
 		}
 	}
 }
