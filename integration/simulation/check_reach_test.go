@@ -40,6 +40,7 @@ func rarePaths() []rarePath {
 		{name: "tiered storage was disabled", logs: "tiered storage was disabled"},
 		{name: "a replica was re-replicated to disable tiered storage", logs: "re-replicating a log that lacks records"},
 		{name: "a part of a manifest was sealed", logs: "sealed manifest object"},
+		{name: "the number of checkpoint shards changed", logs: "changing the number of checkpoint shards"},
 		{name: "small objects were merged", logs: "merged small remote segments"},
 		{name: "a lost checkpoint was replaced", logs: "the latest checkpoint is missing"},
 		{name: wrongStoreRejected},

@@ -43,3 +43,9 @@ func manifestParts(a *actor) {
 	shape := thresholds.Manifest{Head: 2 * leaf, Leaf: leaf, Node: oneOf(a.random, 2, 3)}
 	a.equip = append(a.equip, func(_ *node, d *firn.Dependencies) { d.Thresholds.Manifest = shape })
 }
+
+// fewShards lets the number of checkpoint shards start so low that it changes with a few partitions.
+func fewShards(a *actor) {
+	lowest := oneOf[uint32](a.random, 1, 1, 2)
+	a.equip = append(a.equip, func(_ *node, d *firn.Dependencies) { d.Thresholds.MinCheckpointShards = lowest })
+}

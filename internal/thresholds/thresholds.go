@@ -8,6 +8,8 @@ type Overrides struct {
 	Manifest  Manifest
 	// TrustWindow is how long written or checked bytes of a log are served without a check.
 	TrustWindow time.Duration
+	// MinCheckpointShards is the lowest number of a checkpoint's shards of topics from feature level 10: a power of two.
+	MinCheckpointShards uint32
 }
 
 // Snapshots say when the metadata log is truncated. Sizes are weights, as raftlog.Log.Weight computes them.

@@ -43,6 +43,7 @@ func (w *Writer) load(ctx context.Context) error {
 		}
 		w.roots, w.rootDamaged = append(w.roots, root), false
 	}
+	w.shardCount = w.shardCountOf(w.newest())
 	err = w.loadWatermarks(ctx)
 	w.loaded = err == nil
 	return err

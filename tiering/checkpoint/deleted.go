@@ -60,13 +60,10 @@ func (t *tracker) deletedChanged(id kafka.TopicID, images ...*image.Image) {
 		if !found {
 			continue
 		}
-		t.dirty[shardOfTopic(id)] = struct{}{}
-		if len(deleted.Uploads) > 4*topicShards { // it is in nearly all of them
-			t.all = true
-			return
-		}
-		for i := range deleted.Uploads {
-			t.dirty[shardOfPartition(kafka.TopicIDPartition{ID: id, Partition: int32(i)})] = struct{}{}
+		if len(deleted.Uploads) > 4*topicShards { // each of its last uploads is a change, which must be cheap
+			t.dirty[everyShard] = struct{}{}
+		} else {
+			t.dirtyTopic(id, len(deleted.Uploads))
 		}
 		return
 	}

@@ -46,7 +46,7 @@ import (
 // Of what has not changed since, a root names shards of earlier versions.
 //
 // Topics and partitions are spread over the shards of topics by the hash of their ids, so that one large topic fills no
-// shard of its own.
+// shard of its own. From feature level 10, their number follows the partitions (spread.go).
 //
 // Up to version 2 the shards of kind 2 have all groups, spread by the hash of their names. From version 3 on the
 // coordinator of each journal, a partition of __consumer_offsets, writes a shard of kind 3 with the journal's number.
@@ -82,7 +82,6 @@ const (
 // How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after many
 // changes more expensive. Readers go by what the root says.
 const (
-	topicShards  = 64
 	groupShards  = 16
 	accessShards = 16
 )
@@ -129,16 +128,6 @@ func hash(parts ...[]byte) uint32 {
 		_, _ = h.Write(part) // never fails
 	}
 	return h.Sum32()
-}
-
-func shardOfTopic(id kafka.TopicID) shardID {
-	return shardID{shardOfTopics, hash(id[:]) % topicShards}
-}
-
-func shardOfPartition(tp kafka.TopicIDPartition) shardID {
-	var partition [4]byte
-	binary.BigEndian.PutUint32(partition[:], uint32(tp.Partition))
-	return shardID{shardOfTopics, hash(tp.ID[:], partition[:]) % topicShards}
 }
 
 func shardOfGroup(name string) shardID {

@@ -63,7 +63,7 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 		if w.isLeftOut(topic) {
 			continue
 		}
-		if s := at(shardOfTopic(topic.ID)); s != nil {
+		if s := at(shardOfTopic(topic.ID, w.shardCount)); s != nil {
 			s.topics = append(s.topics, topicRecord{
 				topic: Topic{
 					ID: topic.ID, Name: topic.Name, Configs: topic.Configs, Origins: topic.Origins,
@@ -74,7 +74,7 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 		}
 		for i := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			s := at(shardOfPartition(tp))
+			s := at(shardOfPartition(tp, w.shardCount))
 			if s == nil {
 				continue
 			}

@@ -86,6 +86,8 @@ type Options struct {
 	Interval time.Duration // between two checkpoints, if anything changes
 	NewID    func() kafka.UUID
 	Now      func() time.Time // the wall clock; nil: time.Now
+	// MinShards is a power of two that replaces the lowest number of shards of topics, for tests. 0 keeps it.
+	MinShards uint32
 }
 
 // kept is how many checkpoints stay in the bucket: as many as the metadata remembers. Two are enough for what

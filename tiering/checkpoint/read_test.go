@@ -156,7 +156,7 @@ func expectObjects(t *testing.T, lines string, wantRoot *Root, wantShards []*sha
 // TestTheSpreadIsForEver: a record that moved to another shard would be in two, or in none.
 func TestTheSpreadIsForEver(t *testing.T) {
 	tp := kafka.TopicIDPartition{ID: id(0x20), Partition: 3}
-	got := []uint32{shardOfTopic(tp.ID).number, shardOfPartition(tp).number, shardOfGroup("group").number}
+	got := []uint32{shardOfTopic(tp.ID, topicShards).number, shardOfPartition(tp, topicShards).number, shardOfGroup("group").number}
 	if diff := cmp.Diff([]uint32{53, 12, 12}, got); diff != "" {
 		t.Errorf("shards (-want +got):\n%s", diff)
 	}
@@ -174,7 +174,7 @@ func TestADamagedCheckpointIsPassedOver(t *testing.T) {
 		whole := w.bucket.Clone()
 		keys := []string{newest.Key()}
 		for i := range newest.shards {
-			if ref := &newest.shards[i]; ref.shardID == shardOfPartition(kafka.TopicIDPartition{ID: topic.ID}) {
+			if ref := &newest.shards[i]; ref.shardID == shardOfPartition(kafka.TopicIDPartition{ID: topic.ID}, topicShards) {
 				keys = append(keys, ref.key(ours))
 			}
 		}

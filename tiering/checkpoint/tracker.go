@@ -18,8 +18,7 @@ type tracker struct {
 
 	mu    sync.Mutex               // guards the fields below
 	image *image.Image             // as of the last change
-	dirty map[shardID]struct{}     // shards of topics that may have changed
-	all   bool                     // every shard of topics may have changed
+	dirty map[shardID]struct{}     // shards that may have changed; those of topics as if there were maxTopicShards
 	needs map[kafka.TopicID]uint64 // index of a topic's last change that its uploads wait for, if no checkpoint has it yet
 	// needsAll is the same for all topics: what happened before the node started is not known.
 	needsAll uint64
@@ -48,7 +47,7 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 	before := t.image
 	t.image = img
 	if delta.Reset {
-		t.all, t.needsAll = true, img.Index
+		t.dirty[everyShard], t.needsAll = struct{}{}, img.Index
 		select {
 		case <-t.started:
 		default:
@@ -76,8 +75,8 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 		if unchanged(before, img, tp) {
 			continue
 		}
-		t.dirty[shardOfPartition(tp)] = struct{}{}
-		t.dirty[shardOfTopic(tp.ID)] = struct{}{} // it may be a new one
+		t.dirty[shardOfPartition(tp, maxTopicShards)] = struct{}{}
+		t.dirty[shardOfTopic(tp.ID, maxTopicShards)] = struct{}{} // it may be a new one
 		if partition, found := img.PartitionByID(tp); found && partition.Tier == nil {
 			t.needs[tp.ID] = delta.Index
 		}
@@ -89,7 +88,7 @@ func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 		t.deletedChanged(id, img, before)
 	}
 	for _, tp := range delta.TierChanged {
-		t.dirty[shardOfPartition(tp)] = struct{}{}
+		t.dirty[shardOfPartition(tp, maxTopicShards)] = struct{}{}
 		if shownAgain(before, img, tp) {
 			t.needs[tp.ID], undone = delta.Index, true
 		} else if old, existed := before.PartitionByID(tp); existed && old.Tier == nil {
@@ -116,9 +115,14 @@ func unchanged(before, after *image.Image, tp kafka.TopicIDPartition) bool {
 
 func (t *tracker) topicChanged(topic *image.Topic, index uint64) {
 	t.needs[topic.ID] = index
-	t.dirty[shardOfTopic(topic.ID)] = struct{}{}
-	for partition := range topic.Partitions {
-		t.dirty[shardOfPartition(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(partition)})] = struct{}{}
+	t.dirtyTopic(topic.ID, len(topic.Partitions))
+}
+
+// dirtyTopic marks the shards of a topic and its partitions. It needs mu.
+func (t *tracker) dirtyTopic(id kafka.TopicID, partitions int) {
+	t.dirty[shardOfTopic(id, maxTopicShards)] = struct{}{}
+	for i := range int32(partitions) {
+		t.dirty[shardOfPartition(kafka.TopicIDPartition{ID: id, Partition: i}, maxTopicShards)] = struct{}{}
 	}
 }
 
@@ -127,19 +131,7 @@ func (t *tracker) topicChanged(topic *image.Topic, index uint64) {
 func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	dirty = t.dirty
-	if t.all {
-		for number := range uint32(topicShards) {
-			dirty[shardID{shardOfTopics, number}] = struct{}{}
-		}
-		for number := range uint32(erasureShards) {
-			dirty[shardID{shardOfErasures, number}] = struct{}{}
-		}
-		for number := range uint32(deletedShards) {
-			dirty[shardID{shardOfDeleted, number}] = struct{}{}
-		}
-	}
-	t.dirty, t.all = map[shardID]struct{}{}, false
+	dirty, t.dirty = t.dirty, map[shardID]struct{}{}
 	return t.image, dirty, t.asked
 }
 
@@ -147,7 +139,7 @@ func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked in
 func (t *tracker) dirtyAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.all = true
+	t.dirty[everyShard] = struct{}{}
 }
 
 func (t *tracker) put(dirty map[shardID]struct{}) {

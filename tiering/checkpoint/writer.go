@@ -55,7 +55,8 @@ type Writer struct {
 	strays         map[string]struct{} // keys of shards that no checkpoint named a day ago
 	sweptAt        time.Time           // when the bucket was searched for such shards
 
-	access *image.AccessVersion // that the newest checkpoint has; nil: not known
+	access     *image.AccessVersion // that the newest checkpoint has; nil: not known
+	shardCount uint32               // of topics; the newest checkpoint has another one only while everyShard is dirty
 
 	checkAt     time.Time // when the newest checkpoint is read back next
 	rootDamaged bool      // its root was unreadable
@@ -229,6 +230,7 @@ func (w *Writer) write(ctx context.Context) (err error) {
 			w.tracker.put(dirty)
 		}
 	}()
+	w.resize(img, dirty)
 	begun, offsets := time.Now(), w.offsetsDue()
 	next, changed, err := w.writeShards(ctx, img, dirty, offsets)
 	if err != nil {
@@ -303,7 +305,7 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 func (w *Writer) fillDraft(ctx context.Context, d *draft, img *image.Image, dirty map[shardID]struct{},
 	offsets bool,
 ) error {
-	if err := w.writeTopics(d, img, dirty); err != nil {
+	if err := w.writeTopics(d, img, changedShards(dirty, d, w.shardCount)); err != nil {
 		return err
 	}
 	if err := w.putShard(d, gatherAttachments(img)); err != nil {

@@ -1,0 +1,126 @@
+package checkpoint
+
+import (
+	"encoding/binary"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+)
+
+// The number of shards of topics is a power of two. No root stores it: readers take the shards that a root names, and a
+// writer that starts or changes the number compares all of them.
+const (
+	// topicShards is the number below feature level 10, and the lowest from then on.
+	topicShards = 64
+	// maxTopicShards bounds a root, which every checkpoint writes, to 700 KB, and the requests that read a checkpoint.
+	maxTopicShards = 1 << 14
+	// partitionsPerShard is the highest average of partitions with remote segments. An upload then rewrites three
+	// manifests on average, whose top levels have up to 41 KB each.
+	partitionsPerShard = 2
+)
+
+// everyShard stands for all shards of topics, deleted topics and erasures in a set of changed shards.
+var everyShard = shardID{}
+
+func shardOfTopic(id kafka.TopicID, count uint32) shardID {
+	return shardID{shardOfTopics, hash(id[:]) % count}
+}
+
+func shardOfPartition(tp kafka.TopicIDPartition, count uint32) shardID {
+	var partition [4]byte
+	binary.BigEndian.PutUint32(partition[:], uint32(tp.Partition))
+	return shardID{shardOfTopics, hash(tp.ID[:], partition[:]) % count}
+}
+
+// shardCount returns the number of shards for some partitions with remote segments. It shrinks only when a quarter
+// would do, because every change rewrites all shards.
+func shardCount(current, lowest uint32, partitions int) uint32 {
+	count := lowest
+	for count < maxTopicShards && int(count)*partitionsPerShard < partitions {
+		count *= 2
+	}
+	if count*2 == current {
+		return current
+	}
+	return count
+}
+
+// shardCountOf returns the lowest number with which a root can have been written.
+func (w *Writer) shardCountOf(root *Root) uint32 {
+	count := w.minShards()
+	for _, ref := range root.shards {
+		for ref.kind == shardOfTopics && count <= ref.number && count < maxTopicShards {
+			count *= 2
+		}
+	}
+	return count
+}
+
+func (w *Writer) minShards() uint32 {
+	if w.options.MinShards == 0 || w.level() < command.Level10 {
+		return topicShards
+	}
+	return w.options.MinShards
+}
+
+// resize chooses the number of shards for the next checkpoint, and adds everyShard to dirty if it has changed.
+func (w *Writer) resize(img *image.Image, dirty map[shardID]struct{}) {
+	count := uint32(topicShards)
+	if w.level() >= command.Level10 {
+		count = shardCount(w.shardCount, w.minShards(), w.remotePartitions(img))
+	}
+	if count != w.shardCount {
+		w.options.Logger.Info("changing the number of checkpoint shards", "from", w.shardCount, "to", count)
+		w.shardCount, dirty[everyShard] = count, struct{}{}
+	}
+}
+
+// remotePartitions counts the partitions in the shards of topics that have remote segments. The others are tiny.
+func (w *Writer) remotePartitions(img *image.Image) (count int) {
+	add := func(topic *image.Topic) {
+		if w.isLeftOut(topic) {
+			return
+		}
+		for _, p := range topic.Partitions {
+			if p.Tier != nil && p.Tier.Segments > 0 {
+				count++
+			}
+		}
+	}
+	for topic := range img.Topics() {
+		add(topic)
+	}
+	for deleted := range img.DeletedTopics() {
+		add(deleted.Topic)
+	}
+	return count
+}
+
+// changedShards converts the tracker's set, which has the numbers of maxTopicShards, to count shards. With everyShard,
+// it includes those of the draft beyond count, which are empty now.
+func changedShards(dirty map[shardID]struct{}, d *draft, count uint32) map[shardID]struct{} {
+	changed := map[shardID]struct{}{}
+	for id := range dirty {
+		if id.kind == shardOfTopics {
+			id.number %= count
+		}
+		changed[id] = struct{}{}
+	}
+	if _, all := changed[everyShard]; !all {
+		return changed
+	}
+	delete(changed, everyShard)
+	counts := map[shardKind]uint32{shardOfTopics: count, shardOfErasures: erasureShards, shardOfDeleted: deletedShards}
+	for kind, count := range counts {
+		for number := range count {
+			changed[shardID{kind, number}] = struct{}{}
+		}
+	}
+	for id := range d.refs {
+		if id.kind == shardOfTopics {
+			changed[id] = struct{}{}
+		}
+	}
+	return changed
+}

@@ -1,0 +1,191 @@
+package checkpoint
+
+import (
+	"math/bits"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+func TestShardCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		current    uint32
+		partitions int
+		want       uint32
+	}{
+		"a small cluster has the lowest number": {64, 128, 64},
+		"it doubles above two in a shard":       {64, 129, 128},
+		"it grows in one step":                  {64, 5000, 4096},
+		"it stays while half would do":          {4096, 2049, 4096},
+		"it shrinks when a quarter would do":    {4096, 2048, 1024},
+		"it has a limit":                        {64, 1_000_000, maxTopicShards},
+	} {
+		if got := shardCount(c.current, topicShards, c.partitions); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// atLevel is inBubble at a feature level, with enough ids for many shards.
+func atLevel(t *testing.T, level int16, body func(t *testing.T, w *world)) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.setLevel(level)
+		w.prepare = func(writer *Writer) { writer.options.NewID = kafka.NewUUID }
+		body(t, w)
+	})
+}
+
+func (w *world) setLevel(level int16) {
+	w.change(func(img *image.Image) (*image.Image, image.Delta) {
+		return img.WithFeatureLevel("level", level), image.Delta{}
+	})
+}
+
+// uploadedTopic creates a topic with one remote segment in each partition.
+func (w *world) uploadedTopic(first byte, name string, partitions int) *image.Topic {
+	topic := w.createTopic(first, name, partitions)
+	for i := range int32(partitions) {
+		w.commit(topic, i, entry(0, 10, 0))
+	}
+	return topic
+}
+
+func (w *world) dropTopic(topic *image.Topic) {
+	w.change(func(img *image.Image) (*image.Image, image.Delta) {
+		return img.WithoutTopic(topic.ID), image.Delta{TopicsDeleted: []*image.Topic{topic}}
+	})
+}
+
+// expectSpread checks the newest checkpoint. The partitions of a test always reach the upper half of the shards.
+func (w *world) expectSpread(shards, partitions int) {
+	w.t.Helper()
+	read, highest, found := w.read(), uint32(0), 0
+	for _, ref := range read.Root.shards {
+		if ref.kind == shardOfTopics {
+			highest = max(highest, ref.number)
+		}
+	}
+	for _, topic := range read.Topics {
+		for i, p := range topic.Partitions {
+			if slices.Equal(p.Items, w.meta.items[kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}]) {
+				found++
+			}
+		}
+	}
+	if got := 1 << bits.Len32(highest); got != shards || found != partitions || len(read.Damaged) > 0 {
+		w.t.Fatalf("%d current partitions in %d shards, want %d in %d; damage: %v", found, got, partitions, shards, read.Damaged)
+	}
+}
+
+func (w *world) shardsPut() (count int) {
+	for _, key := range w.puts {
+		if strings.HasSuffix(key, shardSuffix) {
+			count++
+		}
+	}
+	w.puts = nil
+	return count
+}
+
+func TestShardsFollowThePartitionsFromLevel10(t *testing.T) {
+	atLevel(t, command.Level9, func(t *testing.T, w *world) {
+		small, medium, large := w.uploadedTopic(1, "a", 50), w.uploadedTopic(2, "b", 150), w.uploadedTopic(3, "c", 200)
+		w.createTopic(4, "empty", 1000)
+		w.begin()
+		w.expectSpread(64, 1400)
+
+		w.setLevel(command.Level10)
+		w.pass(w.interval)
+		w.expectSpread(256, 1400)
+
+		w.dropTopic(large)
+		w.pass(w.interval)
+		w.expectSpread(256, 1200)
+		w.end()
+		w.puts = nil
+		w.begin()
+		w.commit(medium, 7, entry(10, 20, 0))
+		w.pass(w.interval)
+		if w.expectSpread(256, 1200); w.shardsPut() != 1 {
+			t.Error("a restart and an upload did not write exactly one shard")
+		}
+
+		w.dropTopic(medium)
+		for i := range int64(kept + 1) {
+			w.commit(small, 0, entry(10+10*i, 20+10*i, 0))
+			w.pass(w.interval)
+			w.expectSpread(64, 1050)
+		}
+		if left, used := len(w.keys(shardPrefix(ours))), len(named(w.writer.roots)); left != used || left > 64+2*kept {
+			t.Errorf("%d shards are left, of which %d are used", left, used)
+		}
+	})
+}
+
+func TestAChangeOfTheShardCountSurvivesFailures(t *testing.T) {
+	for name, fail := range map[string]func(w *world){
+		"of a shard": func(w *world) {
+			w.fail(func(call objectstore.Call) bool {
+				return call.Operation == objectstore.OpPut && strings.HasSuffix(call.Key, "0"+shardSuffix)
+			})
+		},
+		"of the root": func(w *world) {
+			w.fail(func(call objectstore.Call) bool {
+				return call.Operation == objectstore.OpPut && strings.HasSuffix(call.Key, rootSuffix)
+			})
+		},
+		"of its record": func(w *world) { w.meta.propose = errBroken },
+	} {
+		for _, then := range []string{"retry", "restart", "shrink"} {
+			t.Run(name+", "+then, func(t *testing.T) {
+				atLevel(t, command.Level10, func(t *testing.T, w *world) {
+					w.uploadedTopic(1, "a", 100)
+					w.begin()
+					added := w.uploadedTopic(2, "b", 600)
+					fail(w)
+					w.pass(w.interval)
+					shards, partitions := 512, 700
+					switch then {
+					case "restart":
+						w.end()
+					case "shrink":
+						w.dropTopic(added)
+						shards, partitions = 64, 100
+					}
+					w.fail(nil)
+					if w.meta.propose = nil; then == "restart" {
+						w.begin()
+					}
+					w.pass(w.interval)
+					w.expectSpread(shards, partitions)
+				})
+			})
+		}
+	}
+}
+
+func TestALostShardIsSalvagedAndRepairedAfterAChangeOfTheShardCount(t *testing.T) {
+	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+		topic := w.uploadedTopic(1, "a", 100)
+		w.begin()
+		w.uploadedTopic(2, "b", 200)
+		w.pass(w.interval)
+		ref := w.read().Root.refs()[shardOfTopic(topic.ID, 256)]
+		must(t, w.bucket.Delete(t.Context(), ref.key(ours)))
+		saved, err := Salvage(t.Context(), w.bucket, ours)
+		if must(t, err); len(saved.Topics) != 2 || saved.Topics[0].Name != "a" || len(saved.Topics[0].Partitions) != 100 ||
+			len(saved.Topics[1].Partitions) != 200 || len(saved.LostShards) == 0 {
+			t.Errorf("salvaged %d topics: %v", len(saved.Topics), saved.LostShards)
+		}
+		w.puts = nil
+		w.pass(checkInterval)
+		if w.expectSpread(256, 300); w.shardsPut() != 1 {
+			t.Error("the repair did not write exactly one shard")
+		}
+	})
+}
