@@ -167,6 +167,7 @@ func (c *Checkpoint) addSaved(topic *Topic, saved command.SavedGroup) {
 		c.Groups = slices.Insert(c.Groups, i, Group{Name: saved.Name})
 	}
 	group := &c.Groups[i]
+	group.Offsets = slices.Clone(group.Offsets) // the shard may be part of other checkpoints
 	for _, one := range saved.Offsets {
 		offset := Offset{
 			Topic: topic.Name, TopicID: topic.ID, Partition: one.Partition, Offset: one.Offset,

@@ -24,8 +24,9 @@ func List(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (a
 	if err != nil {
 		return nil, err
 	}
+	cache := shardCache{}
 	for _, object := range slices.Backward(roots) {
-		switch read, err := readAt(ctx, bucket, cluster, object); {
+		switch read, err := cache.readAt(ctx, bucket, cluster, object); {
 		case err == nil:
 			all = append(all, Listed{Key: object.Key, WrittenAt: read.Root.WrittenAt, Topics: len(read.Topics)})
 		case errors.Is(err, errRemoved):

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sync"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -18,7 +18,7 @@ var ErrNewerFormat = errors.New("a newer release has written it")
 // leaves out the watermarks, which change every time. The zero value is ready. It is not safe for concurrent use.
 type Follower struct {
 	last   *Checkpoint
-	shards map[string][]byte // by key
+	shards shardCache
 }
 
 // Newest returns the newest checkpoint, and never falls back to an older one. While that stays the same, it takes one
@@ -35,40 +35,21 @@ func (f *Follower) Newest(ctx context.Context, bucket objectstore.Bucket, cluste
 	if f.last != nil && f.last.Root.Key() == newest.Key {
 		return f.last, nil
 	}
-	cache := &objectCache{Bucket: bucket, known: f.shards, used: map[string][]byte{}}
-	root, err := readRoot(ctx, cache, cluster, newest)
+	root, err := readRoot(ctx, bucket, cluster, newest)
 	if err != nil {
 		return nil, err
 	}
 	root.shards = slices.DeleteFunc(root.shards, holdsWatermarks)
-	read, err := readShards(ctx, cache, root)
-	if err != nil {
-		return nil, err
+	if f.shards == nil {
+		f.shards = shardCache{}
 	}
-	f.last, f.shards = read, cache.used
-	return read, nil
-}
-
-// objectCache serves reads of whole immutable objects from memory.
-type objectCache struct {
-	objectstore.Bucket
-	known map[string][]byte
-
-	mu   sync.Mutex // guards used
-	used map[string][]byte
-}
-
-// Get implements objectstore.Bucket. It keeps dst.
-func (c *objectCache) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
-	if known, found := c.known[key]; found {
-		copy(dst, known)
-	} else if n, err := c.Bucket.Get(ctx, key, offset, dst); err != nil {
-		return n, err
+	refs := root.refs()
+	maps.DeleteFunc(f.shards, func(ref shardRef, _ *shard) bool { return refs[ref.shardID] != ref })
+	read, err := f.shards.readShards(ctx, bucket, root)
+	if err == nil {
+		f.last = read
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.used[key] = dst
-	return len(dst), nil
+	return read, err
 }
 
 // Claims returns the chain of claims from a cluster to its present owner.

@@ -44,11 +44,12 @@ func ReadBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	if err != nil {
 		return nil, err
 	}
+	cache := shardCache{}
 	for _, object := range slices.Backward(keys) {
 		root, err := readRoot(ctx, bucket, cluster, object)
 		if err == nil && root.WrittenAt < before {
 			var read *Checkpoint
-			if read, err = readAt(ctx, bucket, cluster, object); err == nil {
+			if read, err = cache.readAt(ctx, bucket, cluster, object); err == nil {
 				return read, nil
 			}
 		}

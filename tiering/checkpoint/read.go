@@ -26,7 +26,7 @@ var errRemoved = errors.New("the checkpoint was deleted meanwhile")
 // maxListings bounds how often Read starts again because the controller replaces checkpoints faster than it reads them.
 const maxListings = 5
 
-// maxRootBytes bounds what a key may make a reader allocate: a root names a hundred shards.
+// maxRootBytes bounds what a key may make a reader allocate: many times a root with maxTopicShards.
 const maxRootBytes = 16 << 20
 
 // Clusters lists the clusters that have anything in the bucket. It takes a request for each.
@@ -52,13 +52,14 @@ func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, err
 // it, and said so in the result; ErrNone if none is left.
 func Read(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (read *Checkpoint, err error) {
 	var keys []objectstore.ObjectInfo
+	cache := shardCache{}
 	for range maxListings {
 		before := keys
 		if keys, err = listRoots(ctx, bucket, cluster); err != nil {
 			return nil, err
 		}
 		unchanged := slices.EqualFunc(keys, before, func(a, b objectstore.ObjectInfo) bool { return a.Key == b.Key })
-		if read, err = readNewest(ctx, bucket, cluster, keys, unchanged); !errors.Is(err, errRemoved) {
+		if read, err = cache.readNewest(ctx, bucket, cluster, keys, unchanged); !errors.Is(err, errRemoved) {
 			break
 		}
 	}
@@ -67,12 +68,12 @@ func Read(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (r
 
 // readNewest stops at a checkpoint that was deleted: it has successors, and the older ones may be hours behind. One
 // that is listed again although it cannot be found is damaged.
-func readNewest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, keys []objectstore.ObjectInfo,
-	listedAgain bool,
+func (c shardCache) readNewest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID,
+	keys []objectstore.ObjectInfo, listedAgain bool,
 ) (*Checkpoint, error) {
 	var damaged []string
 	for _, object := range slices.Backward(keys) {
-		read, err := readAt(ctx, bucket, cluster, object)
+		read, err := c.readAt(ctx, bucket, cluster, object)
 		var corrupt *CorruptError
 		switch {
 		case err == nil:
@@ -127,29 +128,41 @@ func NewestKey(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 	return roots[len(roots)-1].Key, nil
 }
 
-func readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, object objectstore.ObjectInfo) (
-	*Checkpoint, error,
-) {
+// shardCache has the shards that were read. Consecutive checkpoints share most of theirs. They are never modified.
+type shardCache map[shardRef]*shard
+
+func (c shardCache) readAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID,
+	object objectstore.ObjectInfo,
+) (*Checkpoint, error) {
 	root, err := readRoot(ctx, bucket, cluster, object)
 	if err != nil {
 		return nil, err
 	}
-	return readShards(ctx, bucket, root)
+	return c.readShards(ctx, bucket, root)
 }
 
-// readShards reads what a root names.
-func readShards(ctx context.Context, bucket objectstore.Bucket, root *Root) (*Checkpoint, error) {
+// readShards reads what a root names. It keeps the shards that it has read, also if it fails.
+func (c shardCache) readShards(ctx context.Context, bucket objectstore.Bucket, root *Root) (*Checkpoint, error) {
 	shards := make([]*shard, len(root.shards))
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(objectstore.MaxRequests)
-	for i := range root.shards {
+	for i, ref := range root.shards {
+		if shards[i] = c[ref]; shards[i] != nil {
+			continue
+		}
 		group.Go(func() error {
 			var err error
-			shards[i], err = readShard(groupCtx, bucket, root.ClusterID, &root.shards[i])
+			shards[i], err = readShard(groupCtx, bucket, root.ClusterID, &ref)
 			return err
 		})
 	}
-	if err := group.Wait(); err != nil {
+	err := group.Wait()
+	for i, s := range shards {
+		if s != nil {
+			c[root.shards[i]] = s
+		}
+	}
+	if err != nil {
 		if errors.Is(err, objectstore.ErrNotFound) {
 			return nil, missingShard(ctx, bucket, root.Key(), err)
 		}

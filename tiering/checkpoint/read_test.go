@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -246,6 +248,38 @@ func FuzzParse(f *testing.F) {
 			if err == nil {
 				_ = (&Checkpoint{}).join([]*shard{s})
 			}
+		}
+	})
+}
+
+func TestSeveralCheckpointsAreReadWithOneRequestForEachShard(t *testing.T) {
+	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+		topic := w.uploadedTopic(1, "a", 300)
+		w.begin()
+		for i := range int32(kept) {
+			w.commit(topic, i, entry(10, 20, 0))
+			w.pass(w.interval)
+		}
+		var reads atomic.Int64
+		counted := objectstore.NewFaulty(w.bucket, func(call objectstore.Call, _ objectstore.Fault) {
+			if strings.HasSuffix(call.Key, shardSuffix) {
+				reads.Add(1)
+			}
+		})
+		listed, err := List(t.Context(), counted, ours)
+		if must(t, err); len(listed) != kept || int(reads.Load()) != len(w.keys(shardPrefix(ours))) {
+			t.Errorf("%d checkpoints took %d reads of %d shards", len(listed), reads.Load(), len(w.keys(shardPrefix(ours))))
+		}
+
+		var follower Follower
+		_, err = follower.Newest(t.Context(), counted, ours)
+		must(t, err)
+		w.commit(topic, 100, entry(10, 20, 0))
+		w.pass(w.interval)
+		reads.Store(0)
+		read, err := follower.Newest(t.Context(), counted, ours)
+		if must(t, err); reads.Load() != 1 || read.Topics[0].Partitions[100].End != 20 || len(follower.shards) != len(read.Root.shards) {
+			t.Errorf("a follower took %d reads, and keeps %d of %d shards", reads.Load(), len(follower.shards), len(read.Root.shards))
 		}
 	})
 }

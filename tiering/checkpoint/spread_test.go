@@ -57,7 +57,7 @@ func (w *world) uploadedTopic(first byte, name string, partitions int) *image.To
 
 func (w *world) dropTopic(topic *image.Topic) {
 	w.change(func(img *image.Image) (*image.Image, image.Delta) {
-		return img.WithoutTopic(topic.ID), image.Delta{TopicsDeleted: []*image.Topic{topic}}
+		return img.WithoutTopic(topic), image.Delta{TopicsDeleted: []*image.Topic{topic}}
 	})
 }
 

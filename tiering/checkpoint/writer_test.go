@@ -188,7 +188,7 @@ func TestOldCheckpointsGoWithWhatOnlyTheyName(t *testing.T) {
 			t.Errorf("left are %v", shards)
 		}
 		for _, root := range w.writer.roots {
-			if _, err := readAt(t.Context(), w.bucket, ours, objectstore.ObjectInfo{Key: root.Key(),
+			if _, err := (shardCache{}).readAt(t.Context(), w.bucket, ours, objectstore.ObjectInfo{Key: root.Key(),
 				Size: int64(len(object(t, w.bucket, root.Key())))}); err != nil {
 				t.Error(err)
 			}
