@@ -194,7 +194,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
-		testsMay: "integration/bench/bare",
+		testsMay: "tiering/objectstore/objectstoretest integration/bench/bare",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
 	},
 	{

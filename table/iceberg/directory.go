@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,9 +50,44 @@ func versionOf(key string) (int, bool) {
 
 // versions returns the sizes of the metadata files and the highest version. Only a listing is reliable: the hint may be
 // stale, and the versions after it may have been deleted.
-func (d *Directory) versions(ctx context.Context) (sizes map[int]int64, newest int, err error) {
+//
+// A versioned bucket has a delete marker for each old version, so it first lists only the versions near one that has
+// existed, or 0. That counts if it shows what a commit leaves: the kept versions, none before or after them, and no
+// later hint. Failed deletions alone, or a stale hint alone, thus cannot hide the newest version.
+func (d *Directory) versions(ctx context.Context, known int) (sizes map[int]int64, newest int, err error) {
+	const reach = 2 * keptVersions
+	low, high := strconv.Itoa(known-reach), strconv.Itoa(known+reach)
+	if known > reach && len(low) == len(high) { // only numbers of one length sort by value
+		common := 0
+		for low[common] == high[common] {
+			common++
+		}
+		sizes, newest, err = d.list(ctx, versionPrefix+low[:common], versionPrefix+low)
+		if err != nil {
+			return nil, 0, err
+		}
+		if known <= newest && newest < known+reach && isKeptRun(sizes, newest) {
+			if hint := d.readHint(ctx); hint > 0 && hint <= newest {
+				return sizes, newest, nil
+			}
+		}
+	}
+	return d.list(ctx, versionPrefix, "")
+}
+
+// isKeptRun reports whether the versions are newest and those that stay beside it, and at most the one that is deleted
+// next.
+func isKeptRun(sizes map[int]int64, newest int) bool {
+	run := 0
+	for sizes[newest-run] > 0 {
+		run++
+	}
+	return run == len(sizes) && run > keptVersions && run <= keptVersions+2
+}
+
+func (d *Directory) list(ctx context.Context, prefix, after string) (sizes map[int]int64, newest int, err error) {
 	sizes = map[int]int64{}
-	err = d.storage.Bucket.List(ctx, versionPrefix, "", func(info objectstore.ObjectInfo) error {
+	err = d.storage.Bucket.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 		if version, ok := versionOf(info.Key); ok {
 			sizes[version], newest = info.Size, max(newest, version)
 		}
@@ -71,7 +107,10 @@ func (d *Directory) Load(ctx context.Context) (table *Table, err error) {
 }
 
 func (d *Directory) load(ctx context.Context) (*Table, error) {
-	sizes, version, err := d.versions(ctx)
+	d.mu.Lock()
+	known, _ := versionOf(d.key)
+	d.mu.Unlock()
+	sizes, version, err := d.versions(ctx, known)
 	if err != nil {
 		return nil, err
 	}
@@ -90,9 +129,7 @@ func (d *Directory) load(ctx context.Context) (*Table, error) {
 		return nil, fmt.Errorf("the table in %s was created in %s, and refers to its files by absolute paths: "+
 			"use it under that name, or export to an empty location", d.storage.Location, metadata.Location)
 	}
-	hint := make([]byte, 20)
-	n, err := d.storage.Bucket.Get(ctx, hintKey, 0, hint)
-	if !errors.Is(err, io.ErrUnexpectedEOF) || string(hint[:n]) != strconv.Itoa(version) {
+	if d.readHint(ctx) != version {
 		if err := d.writeHint(ctx, version); err != nil && !errors.Is(err, objectstore.ErrDenied) {
 			return nil, err
 		}
@@ -150,6 +187,17 @@ func (t *Table) CheckNotRegistered(ctx context.Context) error {
 	})
 }
 
+// readHint returns 0 if the hint cannot be read or is invalid.
+func (d *Directory) readHint(ctx context.Context) int {
+	hint := make([]byte, 20)
+	n, err := d.storage.Bucket.Get(ctx, hintKey, 0, hint)
+	version, valid := versionOf(versionPrefix + string(hint[:n]) + versionSuffix)
+	if !valid || !errors.Is(err, io.ErrUnexpectedEOF) {
+		return 0
+	}
+	return version
+}
+
 func (d *Directory) writeHint(ctx context.Context, version int) error {
 	return d.storage.Write(ctx, hintKey, []byte(strconv.Itoa(version)))
 }
@@ -204,7 +252,7 @@ func (d *Directory) publish(ctx context.Context, version int, metadata *Metadata
 	} else if !created {
 		return nil, fmt.Errorf("%w: it wrote version %d first", ErrConflict, version)
 	}
-	sizes, newest, err := d.versions(ctx)
+	sizes, newest, err := d.versions(ctx, version)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +266,7 @@ func (d *Directory) publish(ctx context.Context, version int, metadata *Metadata
 		return nil, err
 	}
 	var old []string
-	for other := range sizes {
+	for _, other := range slices.Sorted(maps.Keys(sizes)) { // an interruption must not leave what looks like a kept run
 		if other < version-keptVersions {
 			old = append(old, d.storage.Path(versionKey(other)))
 		}

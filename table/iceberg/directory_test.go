@@ -2,12 +2,14 @@ package iceberg
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 func hintOf(t *testing.T, catalog *Directory) string {
@@ -49,7 +51,7 @@ func TestAPausedWriterCannotCommitUnderTheNumberOfADeletedVersion(t *testing.T) 
 				paused = true
 				return &Change{Add: []DataFile{file("late")}}, nil
 			}))
-			sizes, _, _ := catalog.versions(t.Context())
+			sizes, _, _ := catalog.versions(t.Context(), 0)
 			if files := live(t, bucket); !strings.Contains(files, fmt.Sprint("late@", others+1)) || len(sizes) != keptVersions+1 {
 				t.Errorf("after %d other commits: %s, and %d versions", others, files, len(sizes))
 			}
@@ -149,4 +151,50 @@ func TestALoadReadsLittleOfAVersionThatItKnows(t *testing.T) {
 			t.Errorf("the load returned the earlier table: %v", err)
 		}
 	})
+}
+
+// advance commits new versions without any change.
+func advance(t *testing.T, catalog *Directory, count int) (table *Table) {
+	for range count {
+		table = must(catalog.Commit(t.Context(), must(catalog.Load(t.Context())), Commit{}))
+	}
+	return table
+}
+
+func TestACommitPassesOverFewDeleteMarkers(t *testing.T) {
+	memory, _ := create(t, "")
+	bucket := &objectstoretest.Markers{Bucket: memory}
+	catalog := open(bucket)
+	advance(t, catalog, 230)
+	bucket.TakePassed()
+	advance(t, catalog, 1)
+	passed := bucket.TakePassed()
+	if sizes, newest, _ := catalog.versions(t.Context(), 0); passed > 5*keptVersions || newest != 232 || len(sizes) != keptVersions+1 {
+		t.Errorf("passed over %d delete markers; %d versions up to %d are left", passed, len(sizes), newest)
+	}
+}
+
+func TestAWriterThatFellBehindFindsTheNewestVersion(t *testing.T) {
+	for _, at := range []int{40, 95} {
+		for _, others := range []int{1, keptVersions, keptVersions + 2, 2 * keptVersions, 3*keptVersions + 2, 70} {
+			for _, leftOver := range []int{0, 1, keptVersions + 1, 2 * keptVersions} { // as by failed deletions
+				bucket, reader := create(t, "")
+				base, writer := advance(t, reader, at-1), open(bucket)
+				data := must(reader.storage.Read(t.Context(), versionKey(at)))
+				advance(t, open(bucket), others)
+				for version := at - leftOver + 1; version <= at; version++ {
+					must(bucket.PutIfAbsent(t.Context(), versionKey(version), data))
+				}
+				if leftOver != keptVersions+1 { // otherwise only the hint tells
+					must(at, reader.writeHint(t.Context(), at))
+				}
+				if _, err := writer.Commit(t.Context(), base, Commit{}); !errors.Is(err, ErrConflict) {
+					t.Errorf("at %d, %d behind, %d left over: the commit returns %v", at, others, leftOver, err)
+				}
+				if got := must(reader.Load(t.Context())).MetadataLocation; !strings.HasSuffix(got, versionKey(at+others)) {
+					t.Errorf("at %d, %d behind, %d left over: loaded %s", at, others, leftOver, got)
+				}
+			}
+		}
+	}
 }

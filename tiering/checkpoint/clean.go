@@ -2,12 +2,16 @@ package checkpoint
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -79,6 +83,27 @@ func (w *Writer) dropMissing(ctx context.Context, d *draft) error {
 	return nil
 }
 
+const (
+	// sweepTimeout keeps a listing that passes over millions of delete markers from holding up the checkpoints.
+	sweepTimeout = 30 * time.Second
+	// sweepOverlap is more than clocks differ, and than the write of a shard takes.
+	sweepOverlap = time.Hour
+)
+
+// timedID replaces the first half of an id, so that it sorts by time, and after nearly all random ones.
+func timedID(id kafka.UUID, at time.Time) kafka.UUID {
+	binary.BigEndian.PutUint64(id[:], 0xffff<<48|uint64(at.UnixMilli()))
+	return id
+}
+
+// newShardID returns ids that sort by time from feature level 10, so that a sweep can start where the last one ended.
+func (w *Writer) newShardID() kafka.UUID {
+	if w.level() < command.Level10 {
+		return w.options.NewID()
+	}
+	return timedID(w.options.NewID(), w.options.Now())
+}
+
 // sweep looks for shards that no checkpoint names. At feature level 0 they are left over from a checkpoint that was
 // never finished. From level 1 on some may be reported yet, and only those go that were there a day ago.
 func (w *Writer) sweep(ctx context.Context) error {
@@ -86,29 +111,45 @@ func (w *Writer) sweep(ctx context.Context) error {
 	if !w.sweptAt.IsZero() && (!shared || time.Since(w.sweptAt) < strayFor) {
 		return nil
 	}
-	used := named(w.roots)
-	strays, orphans := map[string]struct{}{}, w.orphans
-	prefix := shardPrefix(w.options.ClusterID)
-	err := w.options.Bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
-		name := object.Key[len(prefix):]
-		if len(name) != idDigits+len(shardSuffix) || name[idDigits:] != shardSuffix {
-			return nil // nothing of ours
-		}
-		if id, err := parseHex(name[:idDigits]); err != nil || used[id] {
-			return nil
-		}
-		if _, before := w.strays[object.Key]; before || !shared {
-			orphans = append(orphans, object.Key)
-		} else {
-			strays[object.Key] = struct{}{}
-		}
-		return nil
-	})
+	found, err := w.listShards(ctx)
 	if err != nil {
 		return fmt.Errorf("list the checkpoint shards: %w", err)
 	}
-	w.orphans, w.strays, w.sweptAt = orphans, strays, time.Now()
+	maps.Copy(found, w.strays)
+	used := named(w.roots)
+	maps.DeleteFunc(found, func(id kafka.UUID, _ bool) bool { return used[id] })
+	for _, id := range slices.SortedFunc(maps.Keys(found), compareIDs) {
+		if w.strays[id] || !shared {
+			w.orphans = append(w.orphans, (&shardRef{id: id}).key(w.options.ClusterID))
+			delete(found, id)
+		}
+	}
+	w.strays, w.sweptAt = found, time.Now()
 	return nil
+}
+
+// listShards returns the ids of the shards in the bucket, of which it may omit those that the last sweep has seen. The
+// first sweep of a controller lists all.
+func (w *Writer) listShards(ctx context.Context) (map[kafka.UUID]bool, error) {
+	prefix, after, ids := shardPrefix(w.options.ClusterID), "", map[kafka.UUID]bool{}
+	if !w.sweptAt.IsZero() && w.level() >= command.Level10 {
+		after = prefix + timedID(kafka.UUID{}, w.options.Now().Add(-time.Since(w.sweptAt)-sweepOverlap)).Hex()
+	}
+	listing, cancel := context.WithTimeout(ctx, sweepTimeout)
+	defer cancel()
+	err := w.options.Bucket.List(listing, prefix, after, func(object objectstore.ObjectInfo) error {
+		name, isShard := strings.CutSuffix(object.Key[len(prefix):], shardSuffix)
+		if id, err := parseHex(name); isShard && err == nil {
+			ids[id] = true
+		}
+		return nil
+	})
+	if err != nil && listing.Err() != nil && ctx.Err() == nil {
+		w.options.Logger.Warn("failed to list the checkpoint shards in time, so unused ones may stay; if the bucket is "+
+			"versioned, add a lifecycle rule that removes expired delete markers", "err", err)
+		return ids, nil
+	}
+	return ids, err
 }
 
 // named are the ids of the shards of some checkpoints.

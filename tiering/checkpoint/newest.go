@@ -24,7 +24,7 @@ type Follower struct {
 // Newest returns the newest checkpoint, and never falls back to an older one. While that stays the same, it takes one
 // request and returns the same pointer.
 func (f *Follower) Newest(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
-	roots, err := listRoots(ctx, bucket, cluster)
+	roots, err := f.list(ctx, bucket, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +50,18 @@ func (f *Follower) Newest(ctx context.Context, bucket objectstore.Bucket, cluste
 		f.last = read
 	}
 	return read, err
+}
+
+// list starts at the last checkpoint that was read, unless the bucket has neither that nor a newer one.
+func (f *Follower) list(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
+	[]objectstore.ObjectInfo, error,
+) {
+	if f.last != nil {
+		if roots, err := listRootsFrom(ctx, bucket, cluster, f.last.Root.id()); err != nil || len(roots) > 0 {
+			return roots, err
+		}
+	}
+	return listRoots(ctx, bucket, cluster)
 }
 
 // Claims returns the chain of claims from a cluster to its present owner.

@@ -95,8 +95,19 @@ func (c shardCache) readNewest(ctx context.Context, bucket objectstore.Bucket, c
 
 // listRoots lists the roots of a cluster, oldest first.
 func listRoots(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) ([]objectstore.ObjectInfo, error) {
-	var roots []objectstore.ObjectInfo
-	err := bucket.List(ctx, rootPrefix(cluster), "", func(object objectstore.ObjectInfo) error {
+	return listRootsFrom(ctx, bucket, cluster, command.CheckpointID{})
+}
+
+// listRootsFrom leaves out the roots before one, unless that is zero. In a versioned bucket, a listing of all roots
+// passes over a delete marker for each earlier checkpoint.
+func listRootsFrom(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, from command.CheckpointID) (
+	roots []objectstore.ObjectInfo, err error,
+) {
+	after := ""
+	if from != (command.CheckpointID{}) {
+		after = strings.TrimSuffix(KeyOf(cluster, from), rootSuffix)
+	}
+	err = bucket.List(ctx, rootPrefix(cluster), after, func(object objectstore.ObjectInfo) error {
 		if _, isRoot := parseRootKey(cluster, object.Key); isRoot {
 			roots = append(roots, object)
 		}
@@ -110,7 +121,14 @@ func listRoots(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 
 // ListIDs lists the checkpoints of a cluster, oldest first, whether they can be read or not.
 func ListIDs(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) ([]command.CheckpointID, error) {
-	roots, err := listRoots(ctx, bucket, cluster)
+	return ListIDsFrom(ctx, bucket, cluster, command.CheckpointID{})
+}
+
+// ListIDsFrom is ListIDs without the checkpoints before one.
+func ListIDsFrom(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, from command.CheckpointID) (
+	[]command.CheckpointID, error,
+) {
+	roots, err := listRootsFrom(ctx, bucket, cluster, from)
 	ids := make([]command.CheckpointID, len(roots))
 	for i, root := range roots {
 		ids[i], _ = parseRootKey(cluster, root.Key)

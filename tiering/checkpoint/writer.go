@@ -52,7 +52,7 @@ type Writer struct {
 	offsetsAt      time.Time           // when the journals that this broker coordinates were looked at
 	reported       map[shardID]report  // what it has written of them that no checkpoint has named yet
 	unheard        []report            // what the controller has to be told
-	strays         map[string]struct{} // keys of shards that no checkpoint named a day ago
+	strays         map[kafka.UUID]bool // ids of shards that no checkpoint named a day ago
 	sweptAt        time.Time           // when the bucket was searched for such shards
 
 	access     *image.AccessVersion // that the newest checkpoint has; nil: not known

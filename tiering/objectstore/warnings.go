@@ -32,8 +32,8 @@ func (s *Store) warnOfLimits(ctx context.Context, probed string) {
 	versioning, err := s.s3.sdk.versioning(ctx)
 	check("s3:GetBucketVersioning", err)
 	if versioning == versioningEnabled {
-		s.warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule " +
-			"removes noncurrent versions")
+		s.warn("bucket versioning is enabled: objects that firn deletes are still billed and slow down listings, " +
+			"unless a lifecycle rule removes noncurrent versions and expired delete markers")
 	}
 	if s.guest { // an export needs neither these permissions nor erasure
 		return

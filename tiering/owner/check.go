@@ -43,7 +43,8 @@ type checker struct {
 	// it from the log, since the right store has it and must delete it.
 	missing string
 
-	read map[listed]known
+	read   map[listed]known
+	oldest uint64 // the number of the oldest generation that the last check has listed, or 0
 }
 
 // verdict is the result of a check that got its responses.
@@ -90,7 +91,7 @@ func (c *checker) checkOnce(ctx context.Context) (*verdict, error) {
 	}
 	gathering, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	e, err := c.gather(gathering, before.Predecessors)
+	e, err := c.gather(gathering, before)
 	if err != nil {
 		return nil, err
 	}

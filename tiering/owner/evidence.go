@@ -17,11 +17,12 @@ import (
 // evidence is what a bucket says about the owner of a cluster's objects.
 type evidence struct {
 	claims
-	checkpoints []command.CheckpointID // oldest first
-	generations []listed               // oldest first
+	checkpoints []command.CheckpointID // oldest first, from the start of the listing
+	generations []listed               // likewise
 	adoption    *generation            // the newest generation, if it is an adoption
 	generation  *generation            // the newest one that is no adoption; nil if there is none
 	returned    []kafka.UUID           // unclaimed predecessors that have a checkpoint, and so can be restored again
+	read        map[listed]known       // the generations from generation on
 }
 
 // claims is what the claims on a cluster and its predecessors say.
@@ -51,8 +52,40 @@ func ownedBy(owner, cluster kafka.UUID) *StopError {
 	return stop(TakenOver, "cluster %s owns the data of cluster %s in the bucket", owner.Hex(), cluster.Hex())
 }
 
-// gather reads the claims and makes two listings. It reads a generation only while that is new.
-func (c *checker) gather(ctx context.Context, predecessors []kafka.UUID) (*evidence, error) {
+// start is where the listings of a check start. The zero value lists everything.
+type start struct {
+	checkpoint command.CheckpointID
+	generation uint64
+}
+
+// gather starts its listings at known keys, because a versioned bucket has a delete marker for each earlier one. A
+// verdict depends only on the cluster's last checkpoint, later ones and the newest generation. If the first or the last
+// is missing, gather lists everything. So it does for an adoption, which names all checkpoints, and for a moved store,
+// which may be adopted.
+func (c *checker) gather(ctx context.Context, record command.BucketRecord) (*evidence, error) {
+	var from start
+	if !c.moved {
+		from = start{newestOf(record.Checkpoints), c.oldest}
+		if c.oldest == 0 && len(record.Generations) > 0 {
+			from.generation = record.Generations[0].Number
+		}
+	}
+	e, err := c.gatherFrom(ctx, record.Predecessors, from)
+	if err == nil && from != (start{}) &&
+		(!e.has(from.checkpoint) || e.adoption != nil || e.generation == nil && from.generation > 0) {
+		e, err = c.gatherFrom(ctx, record.Predecessors, start{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.read = e.read; len(e.generations) > 0 {
+		c.oldest = e.generations[0].number
+	}
+	return e, nil
+}
+
+// gatherFrom reads the claims and makes two listings. It reads a generation only while that is new.
+func (c *checker) gatherFrom(ctx context.Context, predecessors []kafka.UUID, from start) (*evidence, error) {
 	e := &evidence{}
 	var group errgroup.Group
 	group.Go(func() (err error) {
@@ -63,11 +96,11 @@ func (c *checker) gather(ctx context.Context, predecessors []kafka.UUID) (*evide
 		return err
 	})
 	group.Go(func() (err error) {
-		e.checkpoints, err = checkpoint.ListIDs(ctx, c.bucket, c.cluster)
+		e.checkpoints, err = checkpoint.ListIDsFrom(ctx, c.bucket, c.cluster, from.checkpoint)
 		return err
 	})
 	group.Go(func() (err error) {
-		if e.generations, err = listGenerations(ctx, c.bucket, c.cluster); err != nil {
+		if e.generations, err = listGenerations(ctx, c.bucket, c.cluster, from.generation); err != nil {
 			return err
 		}
 		return c.readNewest(ctx, e)
@@ -119,7 +152,7 @@ func (c *checker) readNewest(ctx context.Context, e *evidence) error {
 		}
 		e.adoption = cmp.Or(e.adoption, found.generation)
 	}
-	c.read = read
+	e.read = read
 	return nil
 }
 

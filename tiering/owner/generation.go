@@ -57,10 +57,15 @@ type listed struct {
 	objectstore.ObjectInfo
 }
 
-// listGenerations returns the generations in the bucket, oldest first.
-func listGenerations(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (all []listed, err error) {
-	prefix := generationPrefix(cluster)
-	err = bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
+// listGenerations returns the generations in the bucket from a number on, oldest first.
+func listGenerations(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, from uint64) (
+	all []listed, err error,
+) {
+	prefix, after := generationPrefix(cluster), ""
+	if from > 0 {
+		after = generationKey(cluster, from-1)
+	}
+	err = bucket.List(ctx, prefix, after, func(object objectstore.ObjectInfo) error {
 		name := strings.TrimPrefix(object.Key, prefix)
 		if number, err := strconv.ParseUint(name, 10, 64); err == nil && len(name) == numberDigits {
 			all = append(all, listed{number, object})

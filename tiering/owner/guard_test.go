@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 var first, second, third = kafka.UUID{1}, kafka.UUID{2}, kafka.UUID{3}
@@ -162,7 +163,7 @@ func TestOfTwoClonesTheFirstWinsAndTheOtherNamesIt(t *testing.T) {
 		must(t, winner.writeCheckpoint())
 		expectStop(t, loser.writeCheckpoint(), Ahead, "the winner")
 	}
-	if left, err := listGenerations(t.Context(), bucket, first); err != nil || len(left) >= 2*keptObjects {
+	if left, err := listGenerations(t.Context(), bucket, first, 0); err != nil || len(left) >= 2*keptObjects {
 		t.Errorf("%d generations are left: %v", len(left), err)
 	}
 }
@@ -246,4 +247,37 @@ func TestACheckTakesThreeRequestsAndServesAllWritesOfAnInterval(t *testing.T) {
 			t.Errorf("%d requests, want 3", got)
 		}
 	})
+}
+
+func TestACheckPassesOverFewDeleteMarkers(t *testing.T) {
+	bucket := &objectstoretest.Markers{Bucket: objectstore.NewMemory()}
+	n := newNode(t, bucket, first, "a")
+	for i := range 100 {
+		must(t, n.writeCheckpoint())
+		if i > 0 {
+			must(t, bucket.Delete(t.Context(), checkpoint.KeyOf(first, n.record.Checkpoints[i-1])))
+		}
+		bucket.TakePassed()
+		if must(t, n.Check(t.Context())); bucket.TakePassed() > keptObjects {
+			t.Fatalf("the check after checkpoint %d passes over more than %d delete markers", i, keptObjects)
+		}
+	}
+	if left, err := listGenerations(t.Context(), bucket, first, 0); err != nil || len(left) >= 2*keptObjects {
+		t.Errorf("%d generations are left: %v", len(left), err)
+	}
+}
+
+func TestACheckFindsAForeignGenerationBelowTheKnownOnes(t *testing.T) {
+	bucket := objectstore.NewMemory()
+	n := newNode(t, bucket, first, "a")
+	for range 3 * keptObjects {
+		must(t, n.writeCheckpoint())
+	}
+	must(t, n.Check(t.Context()))
+	all, err := listGenerations(t.Context(), bucket, first, 0)
+	must(t, err)
+	must(t, bucket.Delete(t.Context(), keysOf(all)...))
+	_, err = (&generation{number: 2, Token: second.Hex(), Writer: "b"}).create(t.Context(), bucket, first)
+	must(t, err)
+	expectStop(t, n.Check(t.Context()), Ahead, "b wrote generation 2")
 }
