@@ -12,7 +12,7 @@ import (
 )
 
 // maxReserved bounds the ids of one command. Sixteen make the reservations of a busy partition a small part of its
-// entries in the metadata log; what is left over of them costs one LIST when it lapses, however many there are.
+// entries in the metadata log; what is left over of them costs two listings when it lapses, however many there are.
 const maxReserved = 16
 
 // reservations are the upload ids of one partition that are promised and not used yet. An id is taken once, whatever
@@ -26,7 +26,7 @@ type reservations struct {
 	ids        []kafka.UUID
 	deadlineMs int64 // elapsed time at which ids lapse
 	lowest     int64 // the remote end when they were reserved: garbage collection looks for their objects from there
-	batch      int   // how many were reserved last
+	batch      int   // how many were reserved last; 0 once they are too old
 	used       int   // how many of them were taken before they were too old
 }
 
@@ -41,7 +41,10 @@ func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka
 	case <-ctx.Done():
 		return kafka.UUID{}, ctx.Err()
 	}
-	if len(r.ids) == 0 || r.deadlineMs-r.task.options.Metadata.ElapsedMs() <= r.task.options.Deadline.Milliseconds() {
+	if r.deadlineMs-r.task.options.Metadata.ElapsedMs() <= r.task.options.Deadline.Milliseconds() {
+		r.ids, r.batch = nil, 0 // more ids would have been too old as well
+	}
+	if len(r.ids) == 0 {
 		if err := r.reserve(ctx, r.want(waiting)); err != nil {
 			return kafka.UUID{}, err
 		}
