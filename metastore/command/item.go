@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
@@ -242,6 +243,7 @@ func (c *Cursor) reference() Reference {
 
 // AppendItems appends a list of items.
 func AppendItems(dst []byte, items []Item) []byte {
+	dst = slices.Grow(dst, binary.MaxVarintLen64+len(items)*ReferenceSize)
 	dst = binary.AppendUvarint(dst, uint64(len(items)))
 	for _, item := range items {
 		dst = item.AppendTo(dst)
