@@ -80,7 +80,7 @@ type History func(topic string, partition kafka.TopicIDPartition) []command.Item
 
 // Seed creates a tiered topic with unlimited retention, whose partitions have a history.
 func (c *Cluster) Seed(name string, partitions int, history History) kafka.TopicID {
-	const partitionsPerCommand = 50
+	const partitionsPerCommand = 5 // raft reads its oldest command every ten seconds, which would distort allocations
 	c.Create(name+"-placement", int32(len(c.Hosts)))
 	c.Must(retry.Sleep(c.Context(), time.Second))
 	placement, _ := c.Image().Topic(name + "-placement")
