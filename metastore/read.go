@@ -16,10 +16,40 @@ import (
 // snapshot, which includes every command that has returned. The state is nil if tiering has not started. An unknown
 // partition is an error, so that "not known yet" is not mistaken for "no remote segments".
 func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items []command.Item, err error) {
+	tier, err = s.scanManifest(tp, func(_, value []byte) error {
+		item, err := command.ParseItem(value)
+		items = append(items, item)
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return tier, items, nil
+}
+
+// Summaries is Items for a caller that visits many partitions. It overwrites buffer, and allocates nothing for an item.
+func (s *Store) Summaries(tp kafka.TopicIDPartition, buffer []command.Summary) (
+	*image.TierState, []command.Summary, error,
+) {
+	buffer = buffer[:0]
+	tier, err := s.scanManifest(tp, func(_, value []byte) error {
+		summary, err := command.ParseSummary(value)
+		buffer = append(buffer, summary)
+		return err
+	})
+	if err != nil {
+		return nil, buffer[:0], err
+	}
+	return tier, buffer, nil
+}
+
+func (s *Store) scanManifest(tp kafka.TopicIDPartition, visit func(key, value []byte) error) (
+	tier *image.TierState, err error,
+) {
 	img := s.Image()
 	_, deleted := img.DeletedPartition(tp)
 	if _, found := img.PartitionByID(tp); !found && !deleted {
-		return nil, nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
+		return nil, fmt.Errorf("partition %s: %w", tp, kafka.UnknownTopicID)
 	}
 	frozen := s.options.State.Snapshot()
 	defer func() { err = errors.Join(err, frozen.Close()) }()
@@ -28,16 +58,12 @@ func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items [
 		tier, err = parseTier(value)
 	}
 	if err == nil {
-		err = frozen.Scan(state.SpaceTier, state.Prefix(partitionKey(keyHead, tp)), func(_, value []byte) error {
-			item, err := command.ParseItem(value)
-			items = append(items, item)
-			return err
-		})
+		err = frozen.Scan(state.SpaceTier, state.Prefix(partitionKey(keyHead, tp)), visit)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the manifest of %s: %w", tp, err)
+		return nil, fmt.Errorf("read the manifest of %s: %w", tp, err)
 	}
-	return tier, items, nil
+	return tier, nil
 }
 
 // GarbageFrom yields the objects that may be in the bucket but no longer belong to a log, from one of them on. They are

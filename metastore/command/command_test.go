@@ -353,6 +353,9 @@ func FuzzParseItem(f *testing.F) {
 	f.Add(sampleReference(LevelNode).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		item, err := ParseItem(data)
+		if summary, other := ParseSummary(data); (other == nil) != (err == nil) || err == nil && summary != item.Summary() {
+			t.Fatalf("the summary is %+v (%v), and the item %+v (%v)", summary, other, item, err)
+		}
 		if err != nil {
 			return
 		}

@@ -204,9 +204,33 @@ func ParseItem(data []byte) (Item, error) {
 	return item, nil
 }
 
+// ParseSummary is ParseItem for a caller that needs only the summary. It does not allocate.
+func ParseSummary(data []byte) (summary Summary, err error) {
+	c := NewCursor(data)
+	if c.atReference() {
+		reference := c.reference()
+		if err = c.Finish(); err == nil {
+			summary, err = reference.Summary(), reference.Validate()
+		}
+	} else {
+		entry := c.segmentEntry()
+		if err = c.Finish(); err == nil {
+			summary, err = entry.Summary(), entry.Validate()
+		}
+	}
+	if err != nil {
+		return Summary{}, fmt.Errorf("manifest item: %w", err)
+	}
+	return summary, nil
+}
+
+func (c *Cursor) atReference() bool {
+	return c.err == nil && c.Remaining() > 1 && c.data[c.position+1] != kindSegment
+}
+
 // Item reads an item without validating it; nil after an error.
 func (c *Cursor) Item() Item {
-	if c.err == nil && c.Remaining() > 1 && c.data[c.position+1] != kindSegment {
+	if c.atReference() {
 		if reference := c.reference(); c.err == nil {
 			return reference
 		}
