@@ -54,7 +54,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		leaders: leaders, attached: attached, occupants: &occupantWatch{base: b, bucket: h.bucket},
 		tier: &adminhistory.Tier{
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
-			Leaders: leaders, Items: b.Meta.Items, StorageClass: class, Attachments: attached.Describe,
+			Leaders: leaders, Summaries: b.Meta.Summaries, StorageClass: class, Attachments: attached.Describe,
 		},
 		pack: &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
 		drop: &adminhistory.Drop{
@@ -63,6 +63,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
 		hidden: &hidden.Records{
 			Metadata: b.Meta, Layers: b.Layers, Brokers: p.questions, Manifests: h.tier.Manifests(),
+			Summaries: b.Meta.Summaries,
 			RetainedFrom: func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error) {
 				return p.upkeep.RetainedFrom(ctx, tp, ms, bytes, b.Now().UnixMilli())
 			},

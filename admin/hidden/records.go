@@ -37,6 +37,7 @@ type Records struct {
 	Layers    func(*image.Image) settings.BrokerLayers
 	Brokers   rpc.Brokers
 	Manifests *manifest.Manifests
+	Summaries manifest.Summaries
 	// RetainedFrom returns the offset below which retention with these limits would remove the records of a partition
 	// that this broker leads, hidden ones included.
 	RetainedFrom func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error)
@@ -80,10 +81,38 @@ func Of(topic *image.Topic, elapsedMs int64) (ranges []Range) {
 	return ranges
 }
 
-// Bytes returns the size of the objects that are deleted with a range, or −1 if the manifest cannot be read. Records
-// that are not uploaded yet do not count.
-func (r *Records) Bytes(ctx context.Context, hidden Range) int64 {
-	tree, err := r.Manifests.Get(ctx, kafka.TopicIDPartition{ID: hidden.TopicID, Partition: hidden.Partition})
+// Sizes returns the size of the objects that are deleted with each range. It is −1 if the manifest cannot be read
+// before ctx ends. Records that are not uploaded yet do not count.
+func (r *Records) Sizes(ctx context.Context, ranges []Range) []int64 {
+	sizes := make([]int64, len(ranges))
+	var (
+		tier  *image.TierState
+		items []command.Summary
+	)
+	for i, hidden := range ranges {
+		tp := kafka.TopicIDPartition{ID: hidden.TopicID, Partition: hidden.Partition}
+		if i == 0 || ranges[i-1].TopicID != tp.ID || ranges[i-1].Partition != tp.Partition {
+			tier, items, _ = r.Summaries(tp, items) // tier is nil after an error
+		}
+		from, fromSealed := manifest.After(items, hidden.From)
+		to, toSealed := manifest.After(items, hidden.To)
+		switch {
+		case tier != nil && !fromSealed && !toSealed:
+			for _, s := range from[:len(from)-len(to)] {
+				sizes[i] += s.ObjectBytes
+			}
+		case ctx.Err() == nil: // otherwise a load would continue in the background
+			sizes[i] = r.sealedSize(ctx, tp, hidden)
+		default:
+			sizes[i] = -1
+		}
+	}
+	return sizes
+}
+
+// sealedSize returns the size of a range that begins or ends inside a sealed part of the manifest, or −1.
+func (r *Records) sealedSize(ctx context.Context, tp kafka.TopicIDPartition, hidden Range) int64 {
+	tree, err := r.Manifests.Get(ctx, tp)
 	if err != nil {
 		return -1
 	}

@@ -1,12 +1,15 @@
 package history
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
@@ -15,8 +18,10 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/retention"
 )
 
@@ -44,38 +49,31 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 	if err != nil {
 		return shown, err
 	}
-	sums := &tally{now: time.Now().UnixMilli(), months: map[string]view.HistoryMonth{}}
-	if sums.savings, err = retentions(r, config.RetentionMs); err != nil {
+	savings, err := retentions(r, config.RetentionMs)
+	if err != nil {
 		return shown, err
 	}
 	if !config.CleanupDelete { // nothing expires
-		sums.savings = []view.Saving{}
+		savings = nil
 	}
 	logs := look.Logs(ctx, survey.Times, topic.ID)
 	summary := a.rowOf(topic, logs)
 	if _, err := a.complete(ctx, []*row{summary}, logs); err != nil {
 		return shown, err
 	}
-	for i, p := range topic.Partitions {
-		if p.Tier == nil {
-			continue
-		}
-		tree, err := a.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
-		if err == nil {
-			err = sums.addLog(ctx, tree, tree.Start, tree.Items())
-		}
-		if err != nil {
-			return shown, call.Reject(http.StatusServiceUnavailable, "read the manifest of partition %d: %w", i, err)
-		}
+	sums, err := a.sumUp(ctx, topic, limits{now: time.Now().UnixMilli(), retentions: savings})
+	if err != nil {
+		return shown, call.Reject(http.StatusServiceUnavailable, "%w", err)
 	}
 	shown = view.TopicHistory{
 		Summary: summary.HistoryRow, RetentionMs: config.RetentionMs, Months: []view.HistoryMonth{}, Savings: sums.savings,
-		Prices: (*view.Prices)(a.Prices), Silent: look.Silent(), Actions: actions(c),
+		Prices: (*view.Prices)(a.Prices), Silent: look.Silent(), Actions: actions(c), Estimated: sums.estimated,
 		Pin: call.Unless(c.Look(access.Read, acl.Topic(topic.Name)), !isTiered(topic), notTiered),
 	}
 	shown.Actions.Seal = call.Unless(shown.Actions.Seal, !config.RemoteStorageEnable, notTiered)
-	for _, name := range slices.Sorted(maps.Keys(sums.months)) {
-		month := sums.months[name]
+	for _, number := range slices.Sorted(maps.Keys(sums.months)) {
+		month := sums.months[number]
+		month.Month = number.String()
 		month.Cost = a.cost(month.Bytes, 0, 0)
 		shown.Months = append(shown.Months, month)
 	}
@@ -86,7 +84,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 }
 
 // retentions are the usual ones below that of a topic, and the one that a request asks for; the longest first.
-func retentions(r *http.Request, present int64) ([]view.Saving, error) {
+func retentions(r *http.Request, present int64) ([]int64, error) {
 	all := slices.DeleteFunc([]int64{dayMs, 7 * dayMs, 30 * dayMs, 90 * dayMs, 365 * dayMs},
 		func(ms int64) bool { return present != retention.Unlimited && ms >= present })
 	if text := r.URL.Query().Get("retention.ms"); text != "" {
@@ -97,90 +95,61 @@ func retentions(r *http.Request, present int64) ([]view.Saving, error) {
 		all = append(all, ms)
 	}
 	slices.Sort(all)
-	savings := []view.Saving{}
-	for _, ms := range slices.Backward(slices.Compact(all)) {
-		savings = append(savings, view.Saving{RetentionMs: ms})
+	all = slices.Compact(all)
+	slices.Reverse(all)
+	return all, nil
+}
+
+// sumUp adds up the objects of a topic: exactly if that takes at most maxItems, and otherwise without the bucket.
+func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, error) {
+	exact, estimate := newTally(l), newTally(l)
+	var (
+		sealed []kafka.TopicIDPartition // those whose top level is not enough
+		items  []command.Summary
+		needed int64
+	)
+	for i, p := range topic.Partitions {
+		if p.Tier == nil {
+			continue
+		}
+		tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+		tier, read, err := a.Tier.Summaries(tp, items)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		if items = read; tier == nil { // it was removed meanwhile
+			continue
+		}
+		estimate.addTopLevel(tier, items)
+		if more := l.itemsToOpen(tier.Start, items); more > 0 {
+			sealed, needed = append(sealed, tp), needed+int64(len(items))+more
+		} else {
+			exact.addTopLevel(tier, items)
+		}
 	}
-	return savings, nil
-}
-
-// opener reads sealed parts of a manifest (manifest.Tree).
-type opener interface {
-	Open(ctx context.Context, reference command.Reference) ([]command.Item, error)
-}
-
-// tally adds up the objects of a topic by month, and by what retentions would remove.
-type tally struct {
-	now     int64
-	months  map[string]view.HistoryMonth
-	savings []view.Saving
-	// stopped are the retentions that have met an object of this log which stays: those behind it do, too.
-	stopped []bool
-}
-
-func (t *tally) addLog(ctx context.Context, tree opener, start int64, items []command.Item) error {
-	t.stopped = make([]bool, len(t.savings))
-	return t.add(ctx, tree, start, items)
-}
-
-// add opens only those sealed parts whose objects do not all count alike.
-func (t *tally) add(ctx context.Context, tree opener, start int64, items []command.Item) error {
-	for _, item := range items {
-		s := item.Summary()
-		if s.EndOffset <= start {
-			continue
-		}
-		reference, sealed := item.(command.Reference)
-		if !sealed || s.BaseOffset >= start && t.alike(&s) {
-			t.count(&s)
-			continue
-		}
-		below, err := tree.Open(ctx, reference)
+	if needed > maxItems {
+		return estimate, nil
+	}
+	var loaded atomic.Int64
+	expand := func(ctx context.Context, tp kafka.TopicIDPartition) (items []command.Item, err error) {
+		tree, err := a.Manifests.Get(ctx, tp)
 		if err == nil {
-			err = t.add(ctx, tree, start, below)
+			items, err = l.expand(ctx, tree, tree.Start, tree.Items(), &loaded)
 		}
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("read the manifest of partition %d: %w", tp.Partition, err)
 		}
+		return items, nil
 	}
-	return nil
-}
-
-func (t *tally) alike(s *command.Summary) bool {
-	if s.MinTimestamp < 0 || s.FirstAppendedAt < 0 || monthOf(s.MinTimestamp) != monthOf(s.MaxTimestamp) {
-		return false
-	}
-	oldest := retention.Segment{MaxTimestamp: s.MinTimestamp, LastAppendedAt: s.FirstAppendedAt}
-	return !slices.ContainsFunc(t.savings, func(saving view.Saving) bool {
-		return oldest.Expired(saving.RetentionMs, t.now) != youngest(s).Expired(saving.RetentionMs, t.now)
-	})
-}
-
-func youngest(s *command.Summary) retention.Segment {
-	return retention.Segment{MaxTimestamp: s.MaxTimestamp, LastAppendedAt: s.LastAppendedAt}
-}
-
-func (t *tally) count(s *command.Summary) {
-	name := monthOf(s.MaxTimestamp)
-	if s.MaxTimestamp < 0 {
-		name = monthOf(s.LastAppendedAt)
-	}
-	month := t.months[name]
-	month.Month, month.Objects, month.Bytes = name, month.Objects+s.Segments, month.Bytes+s.ObjectBytes
-	month.PlainBytes += s.DataBytes
-	t.months[name] = month
-	for i := range t.savings {
-		saving := &t.savings[i]
-		if t.stopped[i] = t.stopped[i] || !youngest(s).Expired(saving.RetentionMs, t.now); !t.stopped[i] {
-			saving.Objects, saving.Bytes = saving.Objects+s.Segments, saving.Bytes+s.ObjectBytes
+	window := limit.Window[kafka.TopicIDPartition]{Items: parallelReads}
+	for items, err := range limit.Ordered(ctx, window, limit.Each(sealed), expand) {
+		if errors.Is(err, errTooManyItems) {
+			return estimate, nil
 		}
+		if err != nil {
+			return nil, err
+		}
+		exact.addExpanded(items)
 	}
-}
-
-// lastMonthMs is in December 9999. Clients may send any timestamp.
-const lastMonthMs = 253_402_000_000_000
-
-func monthOf(ms int64) string {
-	year, month, _ := time.UnixMilli(min(max(ms, 0), lastMonthMs)).UTC().Date()
-	return fmt.Sprintf("%d-%02d", year, month)
+	return exact, nil
 }

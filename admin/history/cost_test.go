@@ -2,6 +2,10 @@ package history
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,16 +13,21 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // leaves are the sealed parts of a manifest, by base offset. It notes those that are opened.
 type leaves struct {
 	items  map[int64][]command.Item
+	mu     sync.Mutex
 	opened []int64
 }
 
 func (l *leaves) Open(_ context.Context, reference command.Reference) ([]command.Item, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.opened = append(l.opened, reference.BaseOffset)
+	slices.Sort(l.opened)
 	return l.items[reference.BaseOffset], nil
 }
 
@@ -44,19 +53,71 @@ func TestObjectsAreCountedByMonthAndByWhatARetentionWouldRemove(t *testing.T) {
 			MinTimestamp: s.MinTimestamp, MaxTimestamp: s.MaxTimestamp, FirstAppendedAt: day(45), LastAppendedAt: day(45),
 		})
 	}
-	sums := &tally{now: day(45), months: map[string]view.HistoryMonth{}, savings: []view.Saving{{RetentionMs: 7 * dayMs}}}
-	if err := sums.addLog(t.Context(), tree, 1, top); err != nil {
+	sums := newTally(limits{now: day(45), retentions: []int64{7 * dayMs}})
+	items, err := sums.expand(t.Context(), tree, 1, top, new(atomic.Int64))
+	if err != nil {
 		t.Fatal(err)
 	}
+	sums.addExpanded(items)
 	for _, diff := range []string{
 		cmp.Diff(map[string]view.HistoryMonth{
-			"2026-01": {Month: "2026-01", Objects: 6, Bytes: 60}, "2026-02": {Month: "2026-02", Objects: 3, Bytes: 30},
-		}, sums.months),
+			"2026-01": {Objects: 6, Bytes: 60}, "2026-02": {Objects: 3, Bytes: 30},
+		}, byName(sums)),
 		cmp.Diff([]view.Saving{{RetentionMs: 7 * dayMs, Objects: 6, Bytes: 60}}, sums.savings),
 		cmp.Diff([]int64{0, 4, 6}, tree.opened), // for the log start, a month's end, and the retention's
 	} {
 		if diff != "" {
 			t.Error(diff)
 		}
+	}
+}
+
+func byName(sums *tally) map[string]view.HistoryMonth {
+	months := map[string]view.HistoryMonth{}
+	for number, sum := range sums.months {
+		months[number.String()] = sum
+	}
+	return months
+}
+
+func TestASealedPartIsEstimatedByItsTimesAndKeepsItsSums(t *testing.T) {
+	// One object a day from January 1 to March 31, of which ten are below the log start.
+	daily := command.Summary{
+		Level: 2, EndOffset: 90, Segments: 90, ObjectBytes: 900, DataBytes: 1800,
+		MinTimestamp: day(1), MaxTimestamp: day(91) - 1, FirstAppendedAt: day(1), LastAppendedAt: day(91) - 1,
+	}
+	tier := &image.TierState{Start: 10, End: 90, Segments: 80, Bytes: 800}
+	sums := newTally(limits{now: day(91), retentions: []int64{7 * dayMs}})
+	sums.addTopLevel(tier, []command.Summary{daily})
+	want := map[string]view.HistoryMonth{
+		"2026-01": {Objects: 21, Bytes: 210, PlainBytes: 420}, "2026-02": {Objects: 28, Bytes: 280, PlainBytes: 560},
+		"2026-03": {Objects: 31, Bytes: 310, PlainBytes: 620},
+	}
+	if diff := cmp.Diff(want, byName(sums)); diff != "" || !sums.estimated || sums.savings[0].Objects != 73 {
+		t.Errorf("estimated: %t, savings %+v, months: %s", sums.estimated, sums.savings, diff)
+	}
+	for _, times := range [][4]int64{{-1, -1, -1, -1}, {0, 1 << 62, -1, -1}, {day(5), day(9), day(1), day(2)}, {-1, day(60), day(1), day(60)}} {
+		daily.MinTimestamp, daily.MaxTimestamp, daily.FirstAppendedAt, daily.LastAppendedAt = times[0], times[1], times[2], times[3]
+		sums, total := newTally(sums.limits), view.HistoryMonth{}
+		sums.addTopLevel(tier, []command.Summary{daily})
+		for _, sum := range sums.months {
+			total.Objects, total.Bytes = total.Objects+sum.Objects, total.Bytes+sum.Bytes
+		}
+		if total.Objects != 80 || total.Bytes != 800 {
+			t.Errorf("with the times %v, the months add up to %+v", times, total)
+		}
+	}
+}
+
+func TestExpandingStopsAtItsLimit(t *testing.T) {
+	tree := &leaves{}
+	var top []command.Item
+	for i := range int64(20) { // their timestamps are unknown
+		top = append(top, command.Reference{
+			Level: 1, BaseOffset: i, EndOffset: i + 1, MinTimestamp: -1, SealedBytes: maxItems / 10 * command.SegmentEntrySize,
+		})
+	}
+	if _, err := (limits{}).expand(t.Context(), tree, 0, top, new(atomic.Int64)); !errors.Is(err, errTooManyItems) || len(tree.opened) > 10 {
+		t.Errorf("%d parts were opened: %v", len(tree.opened), err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 )
@@ -46,7 +47,7 @@ func (a *API) Routes() []call.Route {
 			Pattern: "GET " + view.PathHistory + "/{topic}", Handler: call.JSON(a.topic),
 			Needs: "Read on the topic",
 			Description: "Returns a [TopicHistory], with the savings from a retention of 1, 7, 30, 90 and 365 days, and of " +
-				"`retention.ms` if given.",
+				"`retention.ms` if given. A long history is [estimated](#cost-model).",
 		},
 		{
 			Pattern: "POST " + view.PathHistory + "/{topic}/seal", Handler: call.JSON(a.seal),
@@ -167,7 +168,7 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	for _, one := range rows {
 		one.Pins, one.Findings = pinned[one.topic.ID.String()], found[one.Name]
 		named := len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name)
-		if named && a.hadObjects(ctx, one.topic, last.StartedAt) {
+		if named && verifiedAt != 0 && a.hadObjects(one.topic, last.StartedAt) {
 			one.VerifiedAt = verifiedAt
 		}
 		for i := range one.topic.Partitions {
@@ -183,10 +184,11 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 }
 
 // hadObjects reports whether the bucket has records that a topic had at a time: else it was not verified then.
-func (a *API) hadObjects(ctx context.Context, topic *image.Topic, at int64) bool {
+func (a *API) hadObjects(topic *image.Topic, at int64) bool {
+	var items []command.Summary
 	for i := range topic.Partitions {
-		tree, err := a.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
-		if err == nil && len(tree.Items()) > 0 && tree.Items()[0].Summary().FirstAppendedAt <= at {
+		_, items, _ = a.Tier.Summaries(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, items)
+		if len(items) > 0 && items[0].FirstAppendedAt <= at { // there are none after an error
 			return true
 		}
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 func TestPlainBytesLeaveOutWhatIsBelowTheLogStart(t *testing.T) {
-	items := []command.Item{
-		command.Reference{Segments: 4, DataBytes: 4000, ObjectBytes: 400},
-		command.SegmentEntry{DataBytes: 1000, ObjectBytes: 1100},
+	items := []command.Summary{
+		{Level: 1, Segments: 4, DataBytes: 4000, ObjectBytes: 400},
+		{DataBytes: 1000, ObjectBytes: 1100},
 	}
 	for stored, want := range map[int64]int64{1500: 5000, 1200: 2000} {
 		if got := sumPlain(stored, items); got != want {
@@ -26,9 +26,9 @@ func TestPlainBytesAreScannedOnceAndNotBelowLevel3(t *testing.T) {
 		img, scans := image.Empty().WithFeatureLevel(command.Feature, level), int64(0)
 		tier := &Tier{
 			Image: func() *image.Image { return img },
-			Items: func(kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
+			Summaries: func(kafka.TopicIDPartition, []command.Summary) (*image.TierState, []command.Summary, error) {
 				scans++
-				return state, []command.Item{command.SegmentEntry{DataBytes: 700, ObjectBytes: 100}}, nil
+				return state, []command.Summary{{DataBytes: 700, ObjectBytes: 100}}, nil
 			},
 		}
 		tier.plainBytes(kafka.TopicIDPartition{}, state)

@@ -2,8 +2,6 @@ package history
 
 import (
 	"context"
-	"iter"
-	"math"
 	"net/http"
 
 	"github.com/firnlog/firn/admin/call"
@@ -12,11 +10,9 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/manifest"
-	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/verify"
 )
 
@@ -28,7 +24,7 @@ type Tier struct {
 	Verifier     *verify.Verifier
 	Nodes        *survey.Nodes
 	Leaders      *survey.Leaders
-	Items        func(kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
+	Summaries    manifest.Summaries
 	StorageClass string // of segment objects, or empty
 	Attachments  func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
@@ -44,8 +40,10 @@ func (t *Tier) Routes() []call.Route {
 			Description: "Returns the [TierStatus].",
 		},
 		{
-			Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: call.UntimedJSON(t.objects),
-			Description: "Returns a topic's remote segments as [TierObjects].",
+			Pattern: "GET " + view.PathTier + "/{topic}", Permission: call.ReadTopic, Handler: t.objects,
+			Description: "Returns a topic's remote segments as [TierObjects]. `partition` (repeatable) selects partitions. " +
+				"With `limit` (at most 5,000) it returns a page, and `from` takes the `next` of the previous one. Without, it " +
+				"streams all segments, and aborts the connection on a failure.",
 		},
 		{
 			Pattern: "GET " + view.PathVerify, Permission: describe, Handler: call.UntimedJSON(t.getVerification),
@@ -136,43 +134,4 @@ func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierParti
 	}
 	showLog(&answer, replica.DescribeLog(log, spec.Tier.End))
 	return answer
-}
-
-// objects lists the remote segments of one topic.
-func (t *Tier) objects(r *http.Request, _ *call.Caller) (shown view.TierObjects, err error) {
-	img := t.Image()
-	topic, err := call.FindTopic(img, r.PathValue("topic"))
-	if err != nil {
-		return shown, err
-	}
-	shown = view.TierObjects{Topic: topic.Name, TopicID: topic.ID.String(), Entries: []view.TierEntry{}}
-	for i := range topic.Partitions {
-		tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-		if topic.Partitions[i].Tier == nil {
-			continue
-		}
-		for entry, err := range t.segments(r.Context(), tp) {
-			if err != nil {
-				return shown, call.Reject(http.StatusInternalServerError, "list the objects of %s-%d: %w", topic.Name, i, err)
-			}
-			shown.Entries = append(shown.Entries, view.TierEntry{
-				Topic: topic.Name, Partition: tp.Partition,
-				BaseOffset: entry.BaseOffset, EndOffset: entry.EndOffset,
-				LeaderEpoch: int32(entry.LeaderEpoch), UploadID: entry.UploadID.Hex(),
-				Key:   segment.KeyOf(topic.OriginID(img.ClusterID, entry.Origin()), tp, entry).String(),
-				Bytes: entry.ObjectBytes, PlainBytes: entry.DataBytes, Packed: entry.IsPacked(),
-				MaxTimestamp: entry.MaxTimestamp,
-			})
-		}
-	}
-	return shown, nil
-}
-
-// segments lists the remote segments that are part of a partition's log, by offset.
-func (t *Tier) segments(ctx context.Context, tp kafka.TopicIDPartition) iter.Seq2[command.SegmentEntry, error] {
-	tree, err := t.Manifests.Get(ctx, tp)
-	if err != nil {
-		return func(yield func(command.SegmentEntry, error) bool) { yield(command.SegmentEntry{}, err) }
-	}
-	return tree.Segments(ctx, tree.Start, math.MaxInt64)
 }

@@ -57,7 +57,7 @@ func serve(routes []call.Route, c *call.Caller, method, path string) (int, strin
 }
 
 func getTier(f *fakeMetadata, path string) (int, string) {
-	tier := &Tier{Items: f.Items, Image: f.Image, Manifests: manifest.New(manifest.Options{Source: f, CacheBytes: 1 << 20}), Leaders: f.leaders()}
+	tier := &Tier{Image: f.Image, Manifests: manifest.New(manifest.Options{Source: f, CacheBytes: 1 << 20}), Leaders: f.leaders()}
 	tier.Attachments = func(context.Context, func(string) bool) []view.Attachment { return nil }
 	return serve(tier.Routes(), call.NewCaller(audit.Who{}, call.Rules{}, "", nil), http.MethodGet, path)
 }

@@ -52,6 +52,7 @@ type reading struct {
 	checkpoints []checkpoint.Listed
 	plan        *planning.Plan // nil: nothing can be restored
 	impossible  string
+	estimated   bool // the plan is made from the metadata
 }
 
 // New makes an API.
@@ -64,7 +65,8 @@ func (a *API) Routes() []call.Route {
 		Needs: "Describe on the cluster",
 		Description: "Returns a [RestorePreview], and changes nothing. `topic` (repeatable) selects topics, and " +
 			"`group_page` a page of groups. It costs a listing and a read for each tiered partition; the plan is cached for a " +
-			"minute unless the metadata changes.",
+			"minute unless the metadata changes. With `quick=true`, a cluster with more than 200 tiered partitions returns " +
+			"an estimate instead.",
 	}}
 }
 
@@ -78,13 +80,18 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 			return shown, err
 		}
 	}
-	read, err := a.read(r.Context(), a.options.Cluster.Image(), named)
+	source := a.read
+	if r.URL.Query().Get("quick") == "true" {
+		source = a.readOrEstimate
+	}
+	read, err := source(r.Context(), a.options.Cluster.Image(), named)
 	if err != nil {
 		return shown, err
 	}
 	look := a.options.Cluster.Look()
 	shown = view.RestorePreview{
 		Checkpoints: checkpointsOf(read), Impossible: read.impossible, Directory: a.options.Directory,
+		Estimated: read.estimated,
 	}
 	plan := &planning.Plan{}
 	if read.plan != nil {
@@ -93,8 +100,11 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	counts := func(topic string) bool {
 		return (len(named) == 0 || slices.Contains(named, topic)) && c.SeesTopic(topic)
 	}
-	groups := compareGroups(plan, look.Offsets(r.Context()),
-		func(group, topic string) bool { return counts(topic) && c.SeesGroup(group) })
+	var groups []view.RestoreGroup
+	if !read.estimated {
+		groups = compareGroups(plan, look.Offsets(r.Context()),
+			func(group, topic string) bool { return counts(topic) && c.SeesGroup(group) })
+	}
 	if shown.Groups, shown.GroupPage, err = call.Cut(r, "group_page", groups); err != nil {
 		return shown, err
 	}

@@ -24,6 +24,7 @@ type Options struct {
 	Groups    *group.Coordinator
 	Shares    *share.Manager
 	Manifests *manifest.Manifests
+	Summaries manifest.Summaries
 	Quotas    *quota.Quotas
 	Audit     *audit.Log
 	// Disks tells the size of the disks of the log directories, and how much of them is free; −1 is unknown.

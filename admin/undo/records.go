@@ -24,11 +24,11 @@ const sizesTimeout = 3 * time.Second
 func (a *API) describeRanges(ctx context.Context, ranges []hidden.Range) []view.HiddenRecords {
 	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
 	defer cancel()
-	shown := make([]view.HiddenRecords, len(ranges))
+	shown, sizes := make([]view.HiddenRecords, len(ranges)), a.Records.Sizes(ctx, ranges)
 	for i, one := range ranges {
 		shown[i] = view.HiddenRecords{
 			Topic: one.Topic, TopicID: one.TopicID.String(), Partition: one.Partition, From: one.From, To: one.To,
-			Bytes: a.Records.Bytes(ctx, one), LeftMs: one.LeftMs, Held: one.Held,
+			Bytes: sizes[i], LeftMs: one.LeftMs, Held: one.Held,
 		}
 	}
 	return shown

@@ -52,7 +52,7 @@ type HistoryUse struct {
 type HistoryRow struct {
 	Name        string     `json:"name"`
 	Use         HistoryUse `json:"use"`
-	Oldest      int64      `json:"oldest"`       // timestamp of the first record; -1 if there is none
+	Oldest      int64      `json:"oldest"`       // at most the timestamp of the first record; -1 if there is none
 	LocalFrom   int64      `json:"local_from"`   // timestamp of the first local record
 	RemoteUntil int64      `json:"remote_until"` // timestamp of the newest remote record
 	Newest      int64      `json:"newest"`       // timestamp of the newest record
@@ -71,6 +71,8 @@ type TopicHistory struct {
 	Silent      []int32        `json:"silent"` // brokers that did not respond
 	Actions     HistoryActions `json:"actions"`
 	Pin         Action         `json:"pin"`
+	// `months` and `savings` are estimates, because the history is too long to read. The sum of the months is exact.
+	Estimated bool `json:"estimated"`
 }
 
 // HistoryMonth sums the remote segments whose newest record is in one month.

@@ -21,6 +21,9 @@ type RestorePreview struct {
 	VerifiedAt int64 `json:"verified_at"`
 	Damaged    int   `json:"damaged_objects"` // number of objects known to be missing or corrupt, over all pages
 	Directory  bool  `json:"directory"`       // the bucket is a directory, which may be lost with the node's disks
+	// With `quick=true`: the topics are estimated from the metadata. No checkpoint or segment was read, so a restore may
+	// lose more or fail, and `checkpoints` and `groups` are empty.
+	Estimated bool `json:"estimated"`
 }
 
 // RestoreCheckpoint is a checkpoint in the bucket.

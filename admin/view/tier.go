@@ -41,7 +41,13 @@ type TierObjects struct {
 	Topic   string      `json:"topic"`
 	TopicID string      `json:"topic_id"`
 	Entries []TierEntry `json:"entries"`
+	// Where the next page starts, as `PARTITION:OFFSET`; absent on the last page. A segment that is merged between two
+	// requests may overlap the previous page.
+	Next string `json:"next,omitempty"`
 }
+
+// MaxTierEntries is the largest page of [TierObjects], about 2 MB.
+const MaxTierEntries = 5000
 
 // TierEntry is one committed remote segment.
 type TierEntry struct {

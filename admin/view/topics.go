@@ -51,7 +51,7 @@ type NewTopic struct {
 type Topic struct {
 	Summary    TopicRow         `json:"summary"`
 	TopicID    string           `json:"topic_id"`
-	Oldest     int64            `json:"oldest"` // timestamp of the first record; -1 if there is none
+	Oldest     int64            `json:"oldest"` // at most the timestamp of the first record; -1 if there is none
 	Newest     int64            `json:"newest"` // timestamp of the newest record
 	Partitions []TopicPartition `json:"partitions"`
 	Silent     []int32          `json:"silent"` // brokers that did not respond

@@ -125,3 +125,42 @@ nothing 1
 		t.Errorf("%q, error %v", got.out, err)
 	}
 }
+
+func TestTierListPrintsItsPagesAsOneResult(t *testing.T) {
+	entry := func(key string) view.TierEntry { return view.TierEntry{Key: key, MaxTimestamp: -1} }
+	pages := map[string]view.TierObjects{
+		"t":     {TopicID: "id", Entries: []view.TierEntry{entry("a"), entry("b")}, Next: "1:0"},
+		"t1:0":  {TopicID: "id", Next: "2:0"},
+		"t2:0":  {TopicID: "id", Entries: []view.TierEntry{entry("c")}},
+		"empty": {TopicID: "id"},
+		"new":   {TopicID: "id", Next: "1:0"}, "new1:0": {TopicID: "another id"},
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("limit") == "" {
+			t.Errorf("%s asks for everything", r.URL)
+		}
+		_ = json.NewEncoder(w).Encode(pages[strings.TrimPrefix(r.URL.Path, view.PathTier+"/")+r.FormValue("from")])
+	}))
+	defer server.Close()
+	asJSON := func(entries ...view.TierEntry) string {
+		var text strings.Builder
+		_ = cli.WriteJSON(&text, view.TierObjects{TopicID: "id", Entries: append([]view.TierEntry{}, entries...)})
+		return text.String()
+	}
+	list := func(args ...string) (out, failure string) {
+		got := firn(t, "", append([]string{"tier", "ls", "--http", server.Listener.Addr().String()}, args...)...)
+		return got.out, got.err
+	}
+	for topic, want := range map[string]string{"t": asJSON(entry("a"), entry("b"), entry("c")), "empty": asJSON()} {
+		if out, failure := list(topic, "-f", "json"); out != want {
+			t.Errorf("%s: error %q, printed\n%swant\n%s", topic, failure, out, want)
+		}
+	}
+	const table = "PARTITION START END EPOCH BYTES NEWEST KEY\n0 0 0 0 0 B - a\n0 0 0 0 0 B - b\n0 0 0 0 0 B - c\n"
+	if out, failure := list("t"); squeeze(out) != table {
+		t.Errorf("error %q, printed\n%s", failure, out)
+	}
+	if _, failure := list("new"); !strings.Contains(failure, "was replaced") {
+		t.Errorf("the error is %q", failure)
+	}
+}

@@ -89,7 +89,7 @@ func TestHiddenRecordsAreSkippedInTheBucketAndSurviveARestore(t *testing.T) {
 		awaitStart(c, 150)
 		ranges := hidden.Of(c.TopicT(), c.Inspect(4).Hidden().Metadata.ElapsedMs())
 		if len(ranges) != 1 || ranges[0].LeftMs < 60_000 || ranges[0].LeftMs > testbed.HiddenFor.Milliseconds() ||
-			c.Inspect(4).Hidden().Bytes(c.Ctx(), ranges[0]) <= 0 {
+			c.Inspect(4).Hidden().Sizes(c.Ctx(), ranges)[0] <= 0 {
 			t.Errorf("the restored cluster hides %+v", ranges)
 		}
 		testbed.Try(c.UndoRecords()).OrFail(t)

@@ -375,6 +375,7 @@ export type TopicHistory = {
   silent: number[];
   actions: HistoryActions;
   pin: Action;
+  estimated: boolean;
 };
 
 export type HistoryMonth = {
@@ -787,6 +788,7 @@ export type RestorePreview = {
   verified_at: number;
   damaged_objects: number;
   directory: boolean;
+  estimated: boolean;
 };
 
 export type RestoreCheckpoint = {
@@ -987,6 +989,7 @@ export type TierObjects = {
   topic: string;
   topic_id: string;
   entries: TierEntry[];
+  next?: string;
 };
 
 export type TierEntry = {

@@ -3,10 +3,8 @@ package tier
 import (
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -113,45 +111,6 @@ func localSize(size int64) string {
 		return "-"
 	}
 	return cli.ByteSize(size)
-}
-
-// tierObjects is what `tier ls` found.
-type tierObjects view.TierObjects
-
-func listCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "ls TOPIC",
-		Short: "List the remote segments of a topic",
-		Args:  cli.Takes(cobra.ExactArgs(1)),
-	}
-	server := cli.AddHTTPFlag(cmd)
-	partitions := cmd.Flags().Int32SliceP("partitions", "p", nil, "list only these partitions")
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*tierObjects, error) {
-		var objects tierObjects
-		if err := server.Get(cmd.Context(), view.PathTier+"/"+url.PathEscape(args[0]), &objects); err != nil {
-			return nil, err
-		}
-		objects.Entries = slices.DeleteFunc(objects.Entries, func(entry view.TierEntry) bool {
-			return len(*partitions) > 0 && !slices.Contains(*partitions, entry.Partition)
-		})
-		if objects.Entries == nil {
-			objects.Entries = []view.TierEntry{}
-		}
-		return &objects, nil
-	})
-}
-
-func (o *tierObjects) WriteText(w io.Writer) error {
-	rows := make([][]string, 0, len(o.Entries))
-	for _, entry := range o.Entries {
-		newest := "-"
-		if entry.MaxTimestamp >= 0 {
-			newest = time.UnixMilli(entry.MaxTimestamp).UTC().Format(time.RFC3339)
-		}
-		rows = append(rows, []string{strconv.Itoa(int(entry.Partition)), cli.Decimal(entry.BaseOffset),
-			cli.Decimal(entry.EndOffset), strconv.Itoa(int(entry.LeaderEpoch)), cli.ByteSize(entry.Bytes), newest, entry.Key})
-	}
-	return cli.Table(w, []string{"PARTITION", "START", "END", "EPOCH", "BYTES", "NEWEST", "KEY"}, rows)
 }
 
 func knownOffset(offset int64) string {

@@ -3,7 +3,7 @@ import { call, refreshMs, useDocument } from "../api";
 import { count, counted, duration, money, size } from "../format";
 import { FormDialog, opens } from "../parts/dialog";
 import { Field, type Values, valuesOf } from "../parts/form";
-import { Act, Facts, Loaded, Screen, Section } from "../parts/screen";
+import { Act, Facts, Loaded, Note, Screen, Section } from "../parts/screen";
 import { Table } from "../parts/table";
 import { Meter } from "../parts/text";
 import { address, href } from "../route";
@@ -51,6 +51,7 @@ export function TopicHistory({ name }: { name: string }) {
                 <Legend />
               </div>
             </div>
+            {history.estimated && <Note>This history is long, so the months and the savings are estimates.</Note>}
             <div class="columns">
               <Months history={history} />
               <Savings history={history} onDays={setDays} />

@@ -3,7 +3,7 @@ import { count, counted, offset, size, unknown, visible } from "../format";
 import { Command, Loaded, Note, Screen, Section } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Estimate, Prose, Time, type Tone } from "../parts/text";
-import { address, route } from "../route";
+import { address, here, route } from "../route";
 import * as view from "../view";
 
 const fates: Record<string, [Tone, string]> = {
@@ -15,7 +15,8 @@ const fates: Record<string, [Tone, string]> = {
 
 // It reads the bucket, so it is asked for once and on demand.
 export function Restore() {
-  const query = { ...listQuery(), group_page: route.value.query.group_page };
+  const { group_page, check } = route.value.query;
+  const query = { ...listQuery(), group_page, quick: check ? undefined : "true" };
   const asked = useDocument<view.RestorePreview>(address(view.PathRestore, [], query));
   return (
     <Screen title="Restore" actions={<button onClick={() => revision.value++}>Refresh</button>}>
@@ -47,7 +48,9 @@ function verdict(preview: view.RestorePreview): [Tone, string] {
   if (Number(preview.lost) > 0) {
     return ["warning", `Up to ${counted(preview.lost, "record")} would be lost, because they are only on local disks.`];
   }
-  if (preview.directory || preview.verified_at < 0) return ["warning", "All records have been uploaded."];
+  if (preview.estimated || preview.directory || preview.verified_at < 0) {
+    return ["warning", "All records have been uploaded."];
+  }
   return ["good", "All records would be restored."];
 }
 
@@ -58,6 +61,12 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
     <>
       <div class={`card health ${tone}`}>
         <p class="verdict">{text}</p>
+        {preview.estimated && (
+          <p>
+            This is an estimate from the metadata, because the cluster is large. No checkpoint or segment was read.{" "}
+            <a href={here({ check: "true" })}>Check the bucket</a>
+          </p>
+        )}
         {preview.directory && <p>The bucket is a directory. If its disk is lost too, nothing can be restored.</p>}
         {preview.verified_at < 0 ? (
           <p>
@@ -105,7 +114,7 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
           rows={preview.groups}
           page={preview.group_page}
           pageName="group_page"
-          empty="No group has committed offsets."
+          empty={preview.estimated ? "They are known only after a check." : "No group has committed offsets."}
           columns={[
             { head: "Group", cell: (g) => visible(g.group) },
             { head: "Topic", cell: (g) => g.topic },

@@ -1,0 +1,250 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/retention"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+const (
+	// maxItems is how many items of manifests one response loads. That is about 1,500 requests and 35 MB, and is enough
+	// for 80 partition-years of hourly segments.
+	maxItems = 100_000
+	// parallelReads is as many requests as an object store takes at a time.
+	parallelReads = 64
+)
+
+var errTooManyItems = errors.New("the manifests have too many items")
+
+// month counts months in UTC, from January of the year 0.
+type month int
+
+// lastMonthMs is in December 9999. Clients may send any timestamp.
+const lastMonthMs = 253_402_000_000_000
+
+func monthOf(ms int64) month {
+	year, number, _ := time.UnixMilli(min(max(ms, 0), lastMonthMs)).UTC().Date()
+	return month(12*year + int(number) - 1)
+}
+
+func (m month) String() string { return fmt.Sprintf("%d-%02d", m/12, m%12+1) }
+
+func (m month) startMs() int64 {
+	return time.Date(int(m/12), time.Month(m%12+1), 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+}
+
+// limits are the retentions by which objects are counted, apart from their months.
+type limits struct {
+	now        int64
+	retentions []int64
+}
+
+// alike reports whether all objects of an item are in the same month and on the same side of each retention.
+func (l limits) alike(s *command.Summary) bool {
+	if s.MinTimestamp < 0 || s.FirstAppendedAt < 0 || monthOf(s.MinTimestamp) != monthOf(s.MaxTimestamp) {
+		return false
+	}
+	oldest := retention.Segment{MaxTimestamp: s.MinTimestamp, LastAppendedAt: s.FirstAppendedAt}
+	return !slices.ContainsFunc(l.retentions, func(ms int64) bool {
+		return oldest.Expired(ms, l.now) != youngest(s).Expired(ms, l.now)
+	})
+}
+
+func youngest(s *command.Summary) retention.Segment {
+	return retention.Segment{MaxTimestamp: s.MaxTimestamp, LastAppendedAt: s.LastAppendedAt}
+}
+
+// mustOpen reports whether the sums of an item are not enough to count it exactly.
+func (l limits) mustOpen(start int64, s *command.Summary) bool {
+	return s.Level > 0 && s.EndOffset > start && (s.BaseOffset < start || !l.alike(s))
+}
+
+// itemsToOpen predicts how many items expand loads, so that an attempt that cannot succeed costs no requests.
+func (l limits) itemsToOpen(start int64, items []command.Summary) (count int64) {
+	leaf := int64(manifest.DefaultShape().Leaf)
+	for i := range items {
+		switch s := &items[i]; {
+		case !l.mustOpen(start, s):
+		case s.Level == command.LevelLeaf:
+			count += s.Segments
+		default: // the list of leaves, and a leaf for each end of a month; stray timestamps do not stretch append times
+			count += 1 + s.Segments/leaf
+			if s.FirstAppendedAt >= 0 && s.LastAppendedAt >= s.FirstAppendedAt {
+				count += min(s.Segments, leaf*int64(monthOf(s.LastAppendedAt)-monthOf(s.FirstAppendedAt)))
+			}
+		}
+	}
+	return count
+}
+
+// opener reads sealed parts of a manifest (manifest.Tree).
+type opener interface {
+	Open(ctx context.Context, reference command.Reference) ([]command.Item, error)
+}
+
+// expand returns the items from the log start on, with each one that must be opened replaced by its content. It adds
+// what it loads to loaded, and gives up beyond maxItems.
+func (l limits) expand(ctx context.Context, tree opener, start int64, items []command.Item, loaded *atomic.Int64) (
+	[]command.Item, error,
+) {
+	loaded.Add(int64(len(items)))
+	open := func(ctx context.Context, reference command.Reference) ([]command.Item, error) {
+		if loaded.Add(int64(reference.SealedBytes)/command.SegmentEntrySize) > maxItems {
+			return nil, errTooManyItems
+		}
+		return tree.Open(ctx, reference)
+	}
+	for {
+		var references []command.Reference
+		for _, item := range items {
+			if s := item.Summary(); l.mustOpen(start, &s) {
+				references = append(references, item.(command.Reference))
+			}
+		}
+		if len(references) == 0 {
+			break
+		}
+		var parts [][]command.Item
+		window := limit.Window[command.Reference]{Items: parallelReads}
+		for inner, err := range limit.Ordered(ctx, window, limit.Each(references), open) {
+			if err != nil {
+				return nil, err
+			}
+			at := slices.Index(items, command.Item(references[len(parts)/2]))
+			parts, items = append(parts, items[:at], inner), items[at+1:]
+		}
+		items = slices.Concat(append(parts, items)...)
+	}
+	for len(items) > 0 && items[0].Summary().EndOffset <= start {
+		items = items[1:]
+	}
+	return items, nil
+}
+
+// tally adds up the objects of a topic by month, and by what retentions would remove.
+type tally struct {
+	limits
+	months    map[month]view.HistoryMonth
+	savings   []view.Saving
+	estimated bool
+	// stopped are the retentions that have met an object of this log which stays: those behind it do, too.
+	stopped []bool
+}
+
+func newTally(l limits) *tally {
+	t := &tally{
+		limits: l, months: map[month]view.HistoryMonth{}, savings: make([]view.Saving, len(l.retentions)),
+		stopped: make([]bool, len(l.retentions)),
+	}
+	for i, ms := range l.retentions {
+		t.savings[i].RetentionMs = ms
+	}
+	return t
+}
+
+// addExpanded adds a log that expand has returned.
+func (t *tally) addExpanded(items []command.Item) {
+	clear(t.stopped)
+	for _, item := range items {
+		s := item.Summary()
+		t.count(&s)
+	}
+}
+
+// addTopLevel adds a log without opening its sealed parts.
+func (t *tally) addTopLevel(tier *image.TierState, items []command.Summary) {
+	clear(t.stopped)
+	items, _ = manifest.After(items, tier.Start)
+	for i := range items {
+		s := items[i]
+		if !t.mustOpen(tier.Start, &s) {
+			t.count(&s)
+			continue
+		}
+		expired := int64(0)
+		if s.BaseOffset < tier.Start { // the tier state counts only what is left of the first item
+			segments, bytes := tier.Segments, tier.Bytes
+			for _, later := range items[i+1:] {
+				segments, bytes = segments-later.Segments, bytes-later.ObjectBytes
+			}
+			s.DataBytes = share(s.DataBytes, bytes, max(s.ObjectBytes, 1))
+			expired, s.Segments, s.ObjectBytes = s.Segments-segments, segments, bytes
+		}
+		t.spread(s, expired)
+	}
+}
+
+// spread counts the objects of a sealed part as if they had the same size and were evenly spaced in time, after a
+// number of others that are below the log start.
+func (t *tally) spread(s command.Summary, expired int64) {
+	t.estimated = true
+	first, last := s.MinTimestamp, s.MaxTimestamp
+	if first < 0 {
+		first = s.FirstAppendedAt
+	}
+	if last < 0 || s.LastAppendedAt >= 0 && s.LastAppendedAt < last {
+		last = s.LastAppendedAt
+	}
+	if last = min(last, t.now); first < 0 || first >= last {
+		t.count(&s)
+		return
+	}
+	all := expired + s.Segments
+	for done := int64(0); done < s.Segments; {
+		at, upTo := first+share(last-first, expired+done+1, all), s.Segments
+		if end := t.nextBoundary(at); end <= last {
+			upTo = max(share(all, end-1-first, last-first)-expired, done+1)
+		}
+		part := func(bytes int64) int64 { return share(bytes, upTo, s.Segments) - share(bytes, done, s.Segments) }
+		t.count(&command.Summary{
+			Segments: upTo - done, ObjectBytes: part(s.ObjectBytes), DataBytes: part(s.DataBytes),
+			MaxTimestamp: at, LastAppendedAt: at,
+		})
+		done = upTo
+	}
+}
+
+// share returns value × part / whole, without an overflow.
+func share(value, part, whole int64) int64 {
+	if part == whole {
+		return value
+	}
+	return int64(float64(value) * float64(part) / float64(whole))
+}
+
+// nextBoundary returns the first later time at which an object counts differently.
+func (l limits) nextBoundary(at int64) int64 {
+	next := (monthOf(at) + 1).startMs()
+	for _, ms := range l.retentions {
+		if kept := l.now - ms; kept > at {
+			next = min(next, kept)
+		}
+	}
+	return next
+}
+
+func (t *tally) count(s *command.Summary) {
+	number := monthOf(s.MaxTimestamp)
+	if s.MaxTimestamp < 0 {
+		number = monthOf(s.LastAppendedAt)
+	}
+	sum := t.months[number]
+	sum.Objects, sum.Bytes, sum.PlainBytes = sum.Objects+s.Segments, sum.Bytes+s.ObjectBytes, sum.PlainBytes+s.DataBytes
+	t.months[number] = sum
+	for i := range t.savings {
+		saving := &t.savings[i]
+		if t.stopped[i] = t.stopped[i] || !youngest(s).Expired(saving.RetentionMs, t.now); !t.stopped[i] {
+			saving.Objects, saving.Bytes = saving.Objects+s.Segments, saving.Bytes+s.ObjectBytes
+		}
+	}
+}
