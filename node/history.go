@@ -45,6 +45,7 @@ type history struct {
 	verifier    *verify.Verifier
 	unverified  bool              // see verifySoon
 	rewriter    *rewrite.Rewriter // shows the log cleaner the bucket
+	postponed   *pack.Postponed   // uploads that are still to be packed
 	proof       *marker.Proof     // that the other nodes have the same bucket
 	serving     atomic.Bool       // the node has registered its real listeners
 }
@@ -70,6 +71,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	h.reads, h.attachments = newAttachments(parts, b, bucket, deps)
 	h.configured = attach.NewConfigured(b.Logger, b.Meta, tier.AttachPoll)
 	packer := newPacker(b)
+	h.postponed = packer.Postponed()
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,

@@ -42,6 +42,9 @@ func (n *Node) run() {
 	parts.Run("object repair", func(ctx context.Context) error { p.repairer.Run(ctx); return nil })
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
+	parts.Run("postponed packing", func(ctx context.Context) error {
+		return p.repacker.RunPostponed(ctx, h.postponed, func() int64 { return b.Live().Tier.UploadBytesPerSecond })
+	})
 	parts.Run("erasures", p.eraser.Run)
 	parts.Run("lost markers", func(ctx context.Context) error {
 		return p.coordinators.ReplaceLostMarkers(ctx, h.rewriter.WasCommitted)

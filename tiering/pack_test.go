@@ -302,6 +302,38 @@ func TestPackingOldObjectsKeepsTheirTailsAndSavesWhatWasEstimated(t *testing.T) 
 	})
 }
 
+func TestSkippedUploadsArePackedLaterAndExaminedOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := start(t, newDisks(t), packed(usual()))
+		b.setPack("false")
+		b.produceBytes(1, false)
+		b.seal()
+		b.setPack("true")
+		for _, noise := range []bool{true, false} {
+			b.bucket.SetRules(objectstore.Rule{When: objectstore.On(objectstore.OpPut), Then: objectstore.Refuse()})
+			b.produceBytes(1, noise)
+			b.seal()
+			b.sleep(time.Minute)
+			b.bucket.SetRules()
+			b.sleep(5 * time.Minute)
+		}
+		r, postponed := b.repacker(keptForEver(), nil), b.packer.Postponed()
+		go func() { _ = r.RunPostponed(t.Context(), postponed, func() int64 { return 0 }) }()
+		batches := b.readAll(0)
+		for range 6 { // uploads of another partition are behind
+			postponed.Add(kafka.TopicIDPartition{ID: kafka.TopicID{9}}, 0, 1)
+			b.sleep(4 * time.Minute)
+		}
+		b.expectVersions("111")
+		b.sleep(20 * time.Minute)
+		b.expectVersions("112") // the first was not skipped, and the second does not compress
+		if left := postponed.Ranges(); len(left) > 0 {
+			t.Errorf("these would be examined again: %v", left)
+		}
+		b.expectSame(batches)
+	})
+}
+
 func TestPackingKeepsToItsRateAndCanBeStopped(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b, batches := startMixed(t)

@@ -42,6 +42,8 @@ type Packer struct {
 	codec    *segment.Codec
 	skipped  *prometheus.CounterVec
 	warnings limit.Log
+
+	postponed Postponed
 }
 
 // The reasons for which an object is stored plain although its topic is packed.
@@ -67,6 +69,9 @@ func New(options Options) *Packer {
 	return p
 }
 
+// Postponed returns the list of uploads that are still to be packed.
+func (p *Packer) Postponed() *Postponed { return &p.postponed }
+
 // Hints are what the uploader knows beyond the object.
 type Hints struct {
 	Behind         bool // uploads are behind, so there is no time for packing
@@ -79,6 +84,8 @@ type Prepared struct {
 	Options objectstore.PutOptions
 	// Incompressible reports that the object did not gain, and is large enough to predict the next one.
 	Incompressible bool
+	// Skipped reports that the object is plain although its topic is packed, and that packing may still shrink it.
+	Skipped bool
 	// Failure is the error because of which the object is plain, or nil.
 	Failure error
 	scratch *scratch
@@ -123,6 +130,7 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 	case !cfg.RemotePack || img.FeatureLevel(command.Feature) < command.Level3:
 	case hints.Behind:
 		p.skipped.WithLabelValues(reasonBehind).Inc()
+		prepared.Skipped = true
 	default:
 		p.pack(ctx, prepared, hints)
 	}
@@ -147,14 +155,14 @@ func (p *Packer) pack(ctx context.Context, prepared *Prepared, hints Hints) {
 		return
 	}
 	file.remove()
-	prepared.Failure = fmt.Errorf("pack the segment: %w", err)
+	prepared.Skipped, prepared.Failure = true, fmt.Errorf("pack the segment: %w", err)
 	if ctx.Err() != nil {
 		return
 	}
 	p.skipped.WithLabelValues(reasonFailed).Inc()
 	if allowed, suppressed := p.warnings.Allow(); allowed {
 		name := kafka.TopicPartition{Topic: prepared.Tail.Topic, Partition: prepared.Tail.Partition.Partition}
-		p.options.Logger.Warn("failed to pack a segment; it stays uncompressed", "partition", name.String(),
+		p.options.Logger.Warn("failed to pack a segment; it is stored uncompressed", "partition", name.String(),
 			"base", prepared.Tail.BaseOffset, "suppressed", suppressed, "err", err)
 	}
 }

@@ -33,7 +33,12 @@ type pass struct {
 	*Repacker
 	run     *run
 	backlog *rewrite.Backlog
-	room    *rewrite.Room
+	pace    *pace
+	busy    func() bool // reports that the pass has to give way; it may be nil
+}
+
+func (r *Repacker) newPass(run *run, pace *pace) *pass {
+	return &pass{Repacker: r, run: run, pace: pace, backlog: rewrite.NewBacklog(r.options.Metadata.GarbageFrom)}
 }
 
 // flow is the key of the requests of a run.
@@ -164,8 +169,11 @@ func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason 
 	return "", err
 }
 
-// hindered reports whether await would wait or fail.
+// hindered reports whether the pass gives way, or await would wait or fail.
 func (p *pass) hindered(ctx context.Context, partition merge.Partition) bool {
+	if p.busy != nil && p.busy() {
+		return true
+	}
 	reason, err := p.obstacle(ctx, partition)
 	return reason != "" || err != nil
 }
@@ -184,7 +192,7 @@ func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to
 		return from, err
 	}
 	defer leave()
-	entries, rate := plain.entries, p.rate
+	entries, rate := plain.entries, p.pace.budget
 	if len(entries) == 0 {
 		return to, nil
 	}
@@ -249,7 +257,7 @@ func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	if err != nil {
 		return plain, err
 	}
-	rate := p.bytesPerSecond.Load()
+	rate := p.pace.bytesPerSecond.Load()
 	for entry, err := range tree.ScanSegments(ctx, max(from, tree.ShownStart), to) {
 		if err != nil && len(plain.entries) == 0 {
 			return plain, err

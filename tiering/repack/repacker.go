@@ -53,10 +53,9 @@ var ErrBusy = errors.New("another topic is being packed: wait for it, or run `fi
 type Repacker struct {
 	options Options
 	codec   *segment.Codec
-	rate    *limit.Bytes
+	room    *rewrite.Room // shared by runs and postponed objects
+	rate    *pace         // of runs
 	wake    chan struct{} // has room for one: a run was started
-
-	bytesPerSecond atomic.Int64 // of rate
 
 	mu      sync.Mutex // guards the fields below
 	current *run       // nil before the first Start
@@ -69,10 +68,24 @@ type run struct {
 	cancel   context.CancelFunc // nil until Run has taken it
 }
 
+// pace limits the reads of a pass.
+type pace struct {
+	budget         *limit.Bytes
+	bytesPerSecond atomic.Int64 // of budget
+}
+
+func newPace() *pace { return &pace{budget: limit.NewBytes(0)} }
+
+func (p *pace) set(bytesPerSecond int64) {
+	p.budget.SetRate(float64(bytesPerSecond))
+	p.bytesPerSecond.Store(bytesPerSecond)
+}
+
 // New returns a Repacker. Nothing happens before Run.
 func New(options Options) *Repacker {
 	return &Repacker{
-		options: options, codec: segment.NewCodec(options.Heavy), rate: limit.NewBytes(0), wake: make(chan struct{}, 1),
+		options: options, codec: segment.NewCodec(options.Heavy), room: rewrite.NewRoom(1), rate: newPace(),
+		wake: make(chan struct{}, 1),
 	}
 }
 
@@ -100,8 +113,7 @@ func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
 	case r.current.topic != topic:
 		return ErrBusy
 	}
-	r.rate.SetRate(float64(bytesPerSecond))
-	r.bytesPerSecond.Store(bytesPerSecond)
+	r.rate.set(bytesPerSecond)
 	retry.Wake(r.wake)
 	return nil
 }
@@ -140,9 +152,7 @@ func (r *Repacker) Run(ctx context.Context) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		if next := r.take(cancel); next != nil {
-			backlog := rewrite.NewBacklog(r.options.Metadata.GarbageFrom)
-			p := &pass{Repacker: r, run: next, backlog: backlog, room: rewrite.NewRoom(1)}
-			p.packTopic(running)
+			r.newPass(next, r.rate).packTopic(running)
 		}
 		cancel()
 	}

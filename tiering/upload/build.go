@@ -76,7 +76,7 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 		files.Data.Release()
 		return source{}, t.judge(log, job, err)
 	}
-	return t.prepare(ctx, source{object: object, release: files.Data.Release}, job), nil
+	return t.prepare(ctx, log, source{object: object, release: files.Data.Release}, job), nil
 }
 
 // judge remembers damage: what is broken must neither be served nor become the only copy.

@@ -133,6 +133,7 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 		if errors.Is(err, errNotSaved) {
 			wait = notSavedWait
 		} else {
+			t.packing.hurry()
 			t.failed(job.BaseOffset, fmt.Errorf("upload segment %d: %w", job.SegmentBase, err))
 		}
 		if retry.Sleep(ctx, wait) != nil {

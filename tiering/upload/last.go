@@ -66,6 +66,7 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 		}
 		from = log.EndOffset()
 		t.packing.planned(from) // what still waits after behindAfter is not packed
+		t.packing.hurry()
 	}
 	p := t.newPipeline(ctx, log)
 	defer p.close()

@@ -6,13 +6,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/tiering/pack"
 )
 
 const (
-	// behindAfter is how long a segment may have waited for its upload and still be packed. Packing takes CPU time, and
-	// must not keep records out of the bucket.
+	// behindAfter is how long a segment may have waited for its upload and still be packed, if there is a backlog.
+	// Packing takes CPU time, and must not keep records out of the bucket.
 	behindAfter = 30 * time.Second
+	// burstBehindAfter replaces it for a partition's only waiting segment. Partitions that roll together queue up although
+	// the uploads keep pace: with a tenth of their capacity in use, an hour's segments take six minutes.
+	burstBehindAfter = 10 * time.Minute
 	// maxWaiting bounds the times that a task remembers. Further segments share the last one.
 	maxWaiting = 1024
 )
@@ -22,6 +26,7 @@ type packing struct {
 	mu             sync.Mutex // guards the fields below
 	waiting        []waitingRange
 	incompressible bool // the last object did not gain
+	urgent         bool // until the next commit, a single segment counts as a backlog
 }
 
 // waitingRange says since when the segments up to an offset have been ready for upload.
@@ -48,23 +53,41 @@ func (p *packing) committed(end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting = slices.DeleteFunc(p.waiting, func(r waitingRange) bool { return r.end <= end })
+	p.urgent = false
 }
 
-func (p *packing) hints(job Job) pack.Hints {
+// hurry notes that an upload has failed, or that the topic is deleted.
+func (p *packing) hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.urgent = true
+}
+
+// hints decides on a job. nextSealed is the end of the next sealed segment, or 0.
+func (p *packing) hints(job Job, nextSealed int64) pack.Hints {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	patience := burstBehindAfter
+	if p.urgent || nextSealed > 0 {
+		patience = behindAfter
+	}
 	i := slices.IndexFunc(p.waiting, func(r waitingRange) bool { return r.end >= job.EndOffset })
-	return pack.Hints{Behind: i >= 0 && time.Since(p.waiting[i].since) > behindAfter, Incompressible: p.incompressible}
+	return pack.Hints{Behind: i >= 0 && time.Since(p.waiting[i].since) > patience, Incompressible: p.incompressible}
 }
 
 // prepare returns a source in the form in which it is uploaded.
-func (t *Task) prepare(ctx context.Context, plain source, job Job) source {
+func (t *Task) prepare(ctx context.Context, log *storage.Log, plain source, job Job) source {
 	ctx, cancel := context.WithTimeout(ctx, t.options.Deadline) // an object that takes too long to pack stays plain
 	defer cancel()
-	prepared := t.options.Packer.Prepare(ctx, plain.object, t.packing.hints(job))
-	t.packing.mu.Lock()
-	t.packing.incompressible = prepared.Incompressible
-	t.packing.mu.Unlock()
+	hints := t.packing.hints(job, firstSealed(log.Segments(), job.EndOffset))
+	prepared := t.options.Packer.Prepare(ctx, plain.object, hints)
+	if prepared.Skipped {
+		t.options.Packer.Postponed().Add(t.partition.ID, job.BaseOffset, job.EndOffset)
+	} else {
+		t.packing.mu.Lock()
+		t.packing.incompressible = prepared.Incompressible
+		t.packing.mu.Unlock()
+	}
 	return source{object: prepared.Object, options: prepared.Options, release: func() {
 		prepared.Release()
 		plain.release()

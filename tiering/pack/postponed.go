@@ -1,0 +1,58 @@
+package pack
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Range is the offsets [BaseOffset, EndOffset).
+type Range struct{ BaseOffset, EndOffset int64 }
+
+// Postponed has one range for each partition, which covers the uploads whose packing was skipped. It is not stored: a
+// manifest cannot tell such an object from one that does not compress. It is safe for concurrent use.
+type Postponed struct {
+	mu      sync.Mutex // guards the fields below
+	ranges  map[kafka.TopicIDPartition]Range
+	addedAt time.Time
+}
+
+// Add notes a segment, which need not be committed yet.
+func (p *Postponed) Add(tp kafka.TopicIDPartition, baseOffset, endOffset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ranges == nil {
+		p.ranges = map[kafka.TopicIDPartition]Range{}
+	}
+	if known, found := p.ranges[tp]; found {
+		baseOffset, endOffset = min(baseOffset, known.BaseOffset), max(endOffset, known.EndOffset)
+	}
+	p.ranges[tp], p.addedAt = Range{baseOffset, endOffset}, time.Now()
+}
+
+// Remove forgets the offsets of a partition below endOffset.
+func (p *Postponed) Remove(tp kafka.TopicIDPartition, endOffset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if known := p.ranges[tp]; endOffset >= known.EndOffset {
+		delete(p.ranges, tp)
+	} else if endOffset > known.BaseOffset {
+		p.ranges[tp] = Range{endOffset, known.EndOffset}
+	}
+}
+
+// Ranges returns a copy of all ranges.
+func (p *Postponed) Ranges() map[kafka.TopicIDPartition]Range {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.ranges)
+}
+
+// AddedAt returns when Add was last called.
+func (p *Postponed) AddedAt() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.addedAt
+}

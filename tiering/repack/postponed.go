@@ -1,0 +1,93 @@
+package repack
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/tiering/merge"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/pack"
+)
+
+const (
+	// quietFor is how long no upload must have skipped packing, so that packing old objects does not delay new ones. It
+	// is also the time between two rounds.
+	quietFor = 10 * time.Minute
+	// maxRest bounds the wait after a round with a failure, which doubles each time: each attempt downloads an object.
+	maxRest = 6 * time.Hour
+)
+
+// RunPostponed packs the objects whose uploads have skipped packing, until ctx ends. It examines each object once, and
+// reads at most bytesPerSecond (0 is unlimited).
+func (r *Repacker) RunPostponed(ctx context.Context, postponed *pack.Postponed, bytesPerSecond func() int64) error {
+	ctx = objectstore.WithFlow(ctx, flow{})
+	rest := retry.Backoff{Min: quietFor, Max: maxRest}
+	busy := func() bool { return time.Since(postponed.AddedAt()) < quietFor }
+	for retry.Sleep(ctx, rest.Next()) == nil {
+		p := r.newPass(&run{}, newPace())
+		p.pace.set(bytesPerSecond())
+		if p.busy = busy; p.packPostponed(ctx, postponed) {
+			rest.Reset()
+		}
+	}
+	return nil
+}
+
+// packPostponed makes one round, and reports whether nothing has failed. A range stays while its partition has another
+// leader, because leadership usually returns.
+func (p *pass) packPostponed(ctx context.Context, postponed *pack.Postponed) bool {
+	ranges := postponed.Ranges()
+	if len(ranges) == 0 {
+		return true
+	}
+	var failed atomic.Bool
+	var group errgroup.Group
+	group.SetLimit(objectstore.MaxRequests)
+	for _, partition := range p.options.Partitions() {
+		offsets, found := ranges[partition.ID()]
+		if !found {
+			continue
+		}
+		delete(ranges, partition.ID())
+		group.Go(func() error {
+			next, err := p.packRange(ctx, partition, offsets)
+			postponed.Remove(partition.ID(), next)
+			overtaken := errors.Is(err, kafka.NotLeaderOrFollower) || errors.Is(err, storage.ErrSegmentsChanged)
+			if err != nil && ctx.Err() == nil && !overtaken {
+				p.failed(partition, err)
+				failed.Store(true)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // each partition has handled its error
+	for tp := range ranges {
+		postponed.Remove(tp, math.MaxInt64) // it has left this broker
+	}
+	if done := p.run.progress; done.Packed > 0 {
+		p.options.Logger.Info("packed remote segments that were uploaded uncompressed", "objects", done.Packed,
+			"bytes_before", done.BytesBefore, "bytes_after", done.BytesAfter)
+	}
+	return !failed.Load()
+}
+
+// packRange packs the committed objects of a range until something hinders it, and returns where to continue.
+func (p *pass) packRange(ctx context.Context, partition merge.Partition, offsets pack.Range) (next int64, err error) {
+	next = offsets.BaseOffset
+	known, found := p.options.Metadata.Image().PartitionByID(partition.ID())
+	if !found || known.Tier == nil || known.Leader != p.options.BrokerID {
+		return next, nil
+	}
+	for end := min(offsets.EndOffset, known.Tier.End); next < end && err == nil && !p.hindered(ctx, partition); {
+		next, err = p.packNext(ctx, partition, next, end)
+	}
+	return next, err
+}
