@@ -118,7 +118,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.upkeep = looked
 	p.retention = retention.New(retention.Options{
 		Logger: b.Logger, Registerer: b.Registerer, Interval: b.Config.Log.RetentionCheckInterval,
-		Partitions: looked.All, Find: looked.Retained, Now: b.Now,
+		Tiered: looked.WithRemote, Untiered: looked.WithoutRemote, Find: looked.Retained, Now: b.Now,
 	})
 	h.tier.OnCommit(func(tp kafka.TopicPartition, _ command.SegmentEntry) { p.retention.Wake(tp) })
 	p.cleaner = compaction.New(compaction.Options{

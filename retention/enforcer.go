@@ -38,13 +38,15 @@ type Options struct {
 	Registerer prometheus.Registerer // nil registers nothing
 	// Interval is the time between two runs over all logs (log.retention.check.interval.ms).
 	Interval time.Duration
-	// Partitions lists the logs there are, Find finds one; it returns nil when the log is gone.
-	Partitions func() []kafka.TopicPartition
-	Find       func(tp kafka.TopicPartition) Log
-	Now        func() time.Time // the wall clock; nil: time.Now
+	// Tiered and Untiered list the logs. Only the former may wait for the bucket.
+	Tiered, Untiered func() []kafka.TopicPartition
+	// Find returns a log, or nil if it is gone.
+	Find func(tp kafka.TopicPartition) Log
+	Now  func() time.Time // the wall clock; nil: time.Now
 }
 
-// Enforcer applies retention to all logs, one at a time: it is never in a hurry.
+// Enforcer applies retention to one tiered and one untiered log at a time, so that an outage of the bucket does not
+// delay the untiered ones.
 type Enforcer struct {
 	options Options
 	metrics *metrics
@@ -88,15 +90,25 @@ func (e *Enforcer) takeDue() []kafka.TopicPartition {
 
 // Run enforces retention until ctx ends.
 func (e *Enforcer) Run(ctx context.Context) error {
+	var group sync.WaitGroup
+	group.Go(func() { e.run(ctx, e.options.Untiered, nil) })
+	e.run(ctx, e.options.Tiered, e.woken)
+	group.Wait()
+	return nil
+}
+
+func (e *Enforcer) run(ctx context.Context, list func() []kafka.TopicPartition, woken <-chan struct{}) {
 	ticker := time.NewTicker(e.options.Interval)
 	defer ticker.Stop()
-	for {
+	for reported := int64(0); ; {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-ticker.C:
-			e.metrics.retainedBytes.Set(float64(e.enforceAll(ctx, e.options.Partitions())))
-		case <-e.woken:
+			retained := e.enforceAll(ctx, list())
+			e.metrics.retainedBytes.Add(float64(retained - reported))
+			reported = retained
+		case <-woken:
 			e.enforceAll(ctx, e.takeDue())
 		}
 	}

@@ -63,10 +63,9 @@ func runOnce(t *testing.T, log *fakeLog) (*metrics, int64) {
 	t.Helper()
 	tp := kafka.TopicPartition{Topic: "t"}
 	enforcer := New(Options{
-		Logger:     slog.New(slog.DiscardHandler),
-		Interval:   time.Minute,
-		Partitions: func() []kafka.TopicPartition { return []kafka.TopicPartition{tp} },
-		Find:       func(kafka.TopicPartition) Log { return log },
+		Logger:   slog.New(slog.DiscardHandler),
+		Interval: time.Minute,
+		Find:     func(kafka.TopicPartition) Log { return log },
 	})
 	retained, err := enforcer.enforce(t.Context(), tp)
 	if err != nil {
@@ -226,9 +225,10 @@ func TestEnforcerRunsByTimeAndWhenWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		visited := map[string]int{}
 		enforcer := New(Options{
-			Logger:     slog.New(slog.DiscardHandler),
-			Interval:   time.Minute,
-			Partitions: func() []kafka.TopicPartition { return []kafka.TopicPartition{{Topic: "a"}, {Topic: "b"}} },
+			Logger:   slog.New(slog.DiscardHandler),
+			Interval: time.Minute,
+			Tiered:   func() []kafka.TopicPartition { return []kafka.TopicPartition{{Topic: "a"}, {Topic: "b"}} },
+			Untiered: func() []kafka.TopicPartition { return nil },
 			Find: func(tp kafka.TopicPartition) Log {
 				visited[tp.Topic]++
 				if tp.Topic == "a" {

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
-// Partitions finds the partitions of this broker for retention and the log cleaner. All fields are needed.
+// Partitions finds the partitions of this broker for retention and the log cleaner. All exported fields are needed.
 type Partitions struct {
 	Image     func() *image.Image // the metadata
 	Logs      *storage.Manager
@@ -31,11 +31,24 @@ type Partitions struct {
 	Wake func(kafka.TopicPartition)
 	// Expire removes the hidden records of a led partition that are due.
 	Expire func(context.Context, kafka.TopicIDPartition) error
+
+	outlines outlines
 }
 
-// All lists the partitions of this broker.
-func (p *Partitions) All() []kafka.TopicPartition {
-	return p.list(func(*replica.Partition) bool { return true })
+// WithRemote lists the partitions of this broker whose retention may wait for the bucket.
+func (p *Partitions) WithRemote() []kafka.TopicPartition {
+	listed := map[kafka.TopicIDPartition]bool{}
+	all := p.list(func(partition *replica.Partition) bool {
+		listed[partition.ID()] = p.tierOf(partition) != nil
+		return listed[partition.ID()]
+	})
+	p.outlines.keepOnly(listed)
+	return all
+}
+
+// WithoutRemote lists the other partitions of this broker.
+func (p *Partitions) WithoutRemote() []kafka.TopicPartition {
+	return p.list(func(partition *replica.Partition) bool { return p.tierOf(partition) == nil })
 }
 
 // Compacted lists the partitions that the cleaner looks after.

@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/retention"
-	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/repair"
 )
 
@@ -70,12 +67,7 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	}
 	r.followed = state.Follower
 	r.adjustForLink(&state)
-	for _, segment := range log.Segments() {
-		state.Local = append(state.Local, retention.Segment{
-			BaseOffset: segment.BaseOffset, EndOffset: segment.EndOffset, Bytes: segment.Size,
-			MaxTimestamp: segment.MaxTimestamp, LastAppendedAt: segment.LastAppendedAt, Active: !segment.Sealed,
-		})
-	}
+	state.Local = localSegments(log)
 	if tier == nil {
 		state.UncommittedBytes = uncommittedBytes(log, &state)
 		return state, nil
@@ -89,16 +81,23 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	if err != nil {
 		return retention.PartitionState{}, err
 	}
-	live, err := tree.Live(ctx)
-	if err != nil {
+	remote := remoteLog{id: r.partition.ID(), tree: tree, outlines: &r.all.outlines}
+	if state.Remote, err = remote.segments(ctx); err != nil {
 		return retention.PartitionState{}, err
 	}
 	state.RemoteEnd, state.BytesAboveRemoteEnd = tree.End, bytesAbove(log, state.Local, tree.End)
 	state.UncommittedBytes = uncommittedBytes(log, &state)
-	for _, item := range live {
-		state.Remote = append(state.Remote, remotePart(ctx, tree, item))
-	}
 	return state, nil
+}
+
+func localSegments(log *storage.Log) (all []retention.Segment) {
+	for _, segment := range log.Segments() {
+		all = append(all, retention.Segment{
+			BaseOffset: segment.BaseOffset, EndOffset: segment.EndOffset, Bytes: segment.Size,
+			MaxTimestamp: segment.MaxTimestamp, LastAppendedAt: segment.LastAppendedAt, Active: !segment.Sealed,
+		})
+	}
+	return all
 }
 
 // linkedLocalMs is the local retention of a linked topic without any, so that the disk need not hold its history.
@@ -146,37 +145,6 @@ func bytesAbove(log *storage.Log, segments []retention.Segment, offset int64) in
 	return 0
 }
 
-// remotePart shows retention an item of a manifest, and what it stands for once that is asked for.
-func remotePart(ctx context.Context, tree *manifest.Tree, item command.Item) retention.Segment {
-	s := item.Summary()
-	part := retention.Segment{
-		BaseOffset: s.BaseOffset, EndOffset: s.EndOffset, Bytes: s.DataBytes, Segments: s.Segments,
-		MaxTimestamp: s.MaxTimestamp, LastAppendedAt: s.LastAppendedAt,
-	}
-	reference, sealed := item.(command.Reference)
-	if !sealed {
-		return part
-	}
-	if s.MinTimestamp < 0 { // some have no timestamps: then only their append times tell how old they are
-		part.MaxTimestamp = -1
-	}
-	part.Oldest = min(s.MinTimestamp, s.FirstAppendedAt)
-	part.Parts = func() iter.Seq2[retention.Segment, error] {
-		return func(yield func(retention.Segment, error) bool) {
-			inner, err := tree.Open(ctx, reference)
-			if err != nil {
-				yield(retention.Segment{}, err)
-			}
-			for _, item := range inner {
-				if !yield(remotePart(ctx, tree, item), nil) {
-					return
-				}
-			}
-		}
-	}
-	return part
-}
-
 // follows reports whether another broker leads the partition, or nobody.
 func (r *retainedLog) follows() bool {
 	return errors.Is(r.partition.CheckLeader(kafka.NoLeaderEpoch), kafka.NotLeaderOrFollower)
@@ -208,7 +176,8 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
 		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
-		if err := log.ApplyRetention(offset, r.confirmedEnd(log, offset)); err != nil {
+		end := r.confirmedEnd(log, offset, func() { r.all.Wake(r.partition.TopicPartition()) })
+		if err := log.ApplyRetention(offset, end); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
 		}
 		return nil
@@ -216,15 +185,15 @@ func (r *retainedLog) MoveLocalStart(offset int64) error {
 }
 
 // confirmedEnd returns how far towards an offset local segments may be deleted because the bucket has their records.
-// Retention runs again when more are confirmed, so that it never acts on settings from before a slow request.
-func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64) int64 {
+// It calls retry when more are confirmed, so that the caller never acts on settings from before a slow request.
+func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64, retry func()) int64 {
 	from, to := log.LocalLogStartOffset(), min(offset, r.uploadedEnd(log))
 	if from >= to || breakage.RetentionTrustsUpload {
 		return to
 	}
 	return r.all.Evictable(repair.Eviction{
 		Partition: r.partition.ID(), Range: repair.Range{BaseOffset: from, EndOffset: to},
-		DiskShort: r.all.DiskShort(log.Dir()), Retry: func() { r.all.Wake(r.partition.TopicPartition()) },
+		DiskShort: r.all.DiskShort(log.Dir()), Retry: retry,
 	})
 }
 

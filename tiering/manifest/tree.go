@@ -294,6 +294,31 @@ func (t *Tree) live(ctx context.Context, items []command.Item, start int64) ([]c
 	return append(inner[:len(inner):len(inner)], items[1:]...), nil
 }
 
+// Between returns the fewest items that stand for the segments which reach into [from, to).
+func (t *Tree) Between(ctx context.Context, from, to int64) ([]command.Item, error) {
+	if from >= to {
+		return nil, nil
+	}
+	return t.between(ctx, t.items, from, to)
+}
+
+func (t *Tree) between(ctx context.Context, items []command.Item, from, to int64) (found []command.Item, err error) {
+	for _, item := range overlapping(items, from, to) {
+		inner := []command.Item{item}
+		reference, sealed := item.(command.Reference)
+		if sealed && (reference.BaseOffset < from || reference.EndOffset > to) {
+			if inner, err = t.Open(ctx, reference); err != nil {
+				return nil, fmt.Errorf("list the remote segments: %w", err)
+			}
+			if inner, err = t.between(ctx, inner, from, to); err != nil {
+				return nil, err
+			}
+		}
+		found = append(found, inner...)
+	}
+	return found, nil
+}
+
 // Below counts what of the reference in which a log start would lie is below that start, for AdvanceStart.
 func (t *Tree) Below(ctx context.Context, start int64) (command.Below, error) {
 	index := endingAfter(t.items, start)
