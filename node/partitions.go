@@ -57,6 +57,7 @@ type partitions struct {
 	shares       *share.Manager
 	upkeep       *upkeep.Partitions
 	retention    *retention.Enforcer
+	evictor      *retention.Evictor
 	scrubber     *storage.Scrubber
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // of small objects in the bucket
@@ -120,6 +121,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Logger: b.Logger, Registerer: b.Registerer, Interval: b.Config.Log.RetentionCheckInterval,
 		Tiered: looked.WithRemote, Untiered: looked.WithoutRemote, Find: looked.Retained, Now: b.Now,
 	})
+	p.evictor = newEvictor(b, h, p)
 	h.tier.OnCommit(func(tp kafka.TopicPartition, _ command.SegmentEntry) { p.retention.Wake(tp) })
 	p.cleaner = compaction.New(compaction.Options{
 		Logger: b.Logger, Registerer: b.Registerer, Config: b.Live().Cleaner, Heavy: b.Heavy, Now: b.Now,

@@ -37,11 +37,3 @@ func newRecall(h *history, p *partitions) storage.Recall {
 		return recall(ctx, id, start)
 	}
 }
-
-// diskShort returns a function that reports whether a log directory is about to reject writes.
-func diskShort(b *base.Base) func(dir string) bool {
-	return func(dir string) bool {
-		space, err := b.FS.Space(dir)
-		return err == nil && space.FreeBytes < max(2*b.Config.Log.ReserveBytes, space.TotalBytes/10)
-	}
-}

@@ -34,6 +34,7 @@ func (n *Node) run() {
 		return nil
 	})
 	parts.Run("retention", p.retention.Run)
+	parts.Run("eviction", p.evictor.Run)
 	parts.Run("compaction", func(ctx context.Context) error {
 		context.AfterFunc(ctx, h.rewriter.Stop)
 		return p.cleaner.Run(ctx)

@@ -9,6 +9,7 @@ import "github.com/prometheus/client_golang/prometheus"
 //	firn_retention_deleted_bytes_total{reason}      of logs: what lies below their new start
 //	firn_retention_deleted_segments_total{reason}
 //	firn_retention_retained_bytes                   of all logs, as of the last run over them
+//	firn_retention_evicted_bytes_total
 type metrics struct {
 	logStartMoves   prometheus.Counter
 	failures        prometheus.Counter
@@ -48,6 +49,17 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		registry.MustRegister(m.logStartMoves, m.failures, m.deletedBytes, m.deletedSegments, m.retainedBytes)
 	}
 	return m
+}
+
+func newEvictedBytes(registry prometheus.Registerer) prometheus.Counter {
+	counter := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "firn_retention_evicted_bytes_total",
+		Help: "Bytes of uploaded local segments that were deleted early because a disk was short of space.",
+	})
+	if registry != nil {
+		registry.MustRegister(counter)
+	}
+	return counter
 }
 
 // deleted counts what has gone, and returns its bytes.

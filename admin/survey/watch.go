@@ -47,6 +47,7 @@ type Watch struct {
 	IgnoredSettings func() []string
 	Registry        func() *health.Registry
 	Occupants       func() []string // see health.Report
+	EvictableBytes  func(dir string) int64
 
 	MetadataDir        string
 	ReserveBytes       int64 // of each disk
@@ -120,6 +121,9 @@ func (w *Watch) look(now time.Time) {
 	seen := health.Report{Uploads: w.lookAtUploads(now), StuckMoves: w.lookAtMoves(now)}
 	seen.StuckGroups, seen.Rebalancing, seen.StreamsNotReady = w.lookAtGroups(now)
 	disks := w.disks()
+	for i := range disks { // uploaded segments do not fill a disk. The minimum prevents an overflow
+		disks[i].Free += min(w.EvictableBytes(disks[i].Path), disks[i].Total-disks[i].Free)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen = seen

@@ -187,6 +187,33 @@ func TestRetentionSparesRecordsThatWereFetchedSinceItsDecision(t *testing.T) {
 	})
 }
 
+func TestEvictionDeletesNothingIfItIsForbiddenDuringItsFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var forbidden atomic.Bool
+		d := &disk{store: newMemoryStore(), fs: vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncData {
+				forbidden.Store(true)
+			}
+			return nil
+		})}
+		m, l := d.open(t, Config{})
+		defer closeManager(t, m)
+		l.Follow(0)
+		_, err := l.AppendFetched(0, sent(batchOf(2, 2000), 0, 0))
+		if err = errors.Join(err, l.Roll()); err != nil {
+			t.Fatal(err)
+		}
+		size := l.Size()
+		forbidden.Store(false)
+		if bytes, err := l.Evict(2, func() bool { return !forbidden.Load() }); bytes != 0 || err != nil || l.Size() != size {
+			t.Errorf("a forbidden eviction has deleted %d bytes: %v", bytes, err)
+		}
+		if bytes, err := l.Evict(2, func() bool { return true }); bytes != size || err != nil || l.Size() != 0 {
+			t.Errorf("an eviction has deleted %d of %d bytes: %v", bytes, size, err)
+		}
+	})
+}
+
 func TestSyncLogStartSucceedsOnlyIfTheOffsetIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{store: newMemoryStore(), fs: vfs.NewMem()}

@@ -93,7 +93,8 @@ func (l *Log) saveBound() error {
 // number. The caller must ensure that their records are uploaded or no longer needed. reason is logged. The new local
 // log start offset is published before the files are deleted.
 func (l *Log) MoveLocalStart(offset int64, reason string) (removed int, err error) {
-	return l.moveLocalStart(func() int64 { return offset }, reason)
+	dropped, err := l.moveLocalStart(func() int64 { return offset }, reason)
+	return len(dropped), err
 }
 
 // ApplyRetention is MoveLocalStart that deletes only what is below the log start offset or below remoteEnd. A
@@ -103,38 +104,54 @@ func (l *Log) ApplyRetention(offset, remoteEnd int64) error {
 	return err
 }
 
-// moveLocalStart calls offset again once truncations are excluded.
-func (l *Log) moveLocalStart(offset func() int64, reason string) (removed int, err error) {
+// Evict is MoveLocalStart that returns the size of the deleted segments. It deletes nothing unless allowed returns true
+// under the lock that publishes the new local log start offset.
+func (l *Log) Evict(offset int64, allowed func() bool) (bytes int64, err error) {
+	dropped, err := l.moveLocalStart(func() int64 {
+		if !allowed() {
+			return 0
+		}
+		return offset
+	}, "eviction")
+	for _, s := range dropped {
+		bytes += s.state.Size
+	}
+	return bytes, err
+}
+
+// moveLocalStart calls offset again once truncations are excluded, and a last time under mu.
+func (l *Log) moveLocalStart(offset func() int64, reason string) ([]*segment, error) {
 	if err := l.Err(); err != nil {
-		return 0, err
+		return nil, err
 	}
 	l.mu.Lock()
 	going := slices.Clone(l.segments[:l.countBelow(offset())])
 	l.mu.Unlock()
 	l.evict(going...)
 	defer l.holdSegments()() // until the files are gone: a truncation may create a segment with the same name
-	dropped, err := l.settleAndTake(offset())
+	dropped, err := l.settleAndTake(offset)
 	if err != nil || len(dropped) == 0 {
-		return 0, err
+		return nil, err
 	}
 	if err := l.saveBound(); err != nil {
-		return 0, err
+		return nil, err
 	}
 	for _, s := range dropped {
 		if err := l.forget(s.baseOffset); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	l.env.logger.Info("deleted local segments", "partition", l.topicPartition.String(), "segments", len(dropped),
 		"local_start", l.LocalLogStartOffset(), "reason", reason)
-	return len(dropped), nil
+	return dropped, nil
 }
 
 // settleAndTake flushes first if the state database still lacks what it should know of a segment that goes: the
 // producers at its end are the state that the rest of the log begins with.
-func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
+func (l *Log) settleAndTake(current func() int64) ([]*segment, error) {
+	offset := current()
 	if bound, settled := l.settledBelow(offset); settled { // then a flush, however long, is of other segments
-		return l.takeBelow(bound), nil
+		return l.takeBelow(bound, current), nil
 	}
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
@@ -148,7 +165,7 @@ func (l *Log) settleAndTake(offset int64) ([]*segment, error) {
 			return nil, err
 		}
 	}
-	return l.takeBelow(offset), nil
+	return l.takeBelow(offset, current), nil
 }
 
 // settledBelow tells where the segments end that lie below an offset, and whether no flush has anything left to do for
@@ -179,13 +196,13 @@ func (l *Log) unsettled(s *segment) bool {
 
 // takeBelow takes the segments out of the log, except what was sealed a moment ago and goes next time. Readers that
 // have found one of them finish undisturbed.
-func (l *Log) takeBelow(offset int64) []*segment {
+func (l *Log) takeBelow(offset int64, current func() int64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return nil
 	}
-	dropped := slices.Clone(l.segments[:l.countBelow(offset)])
+	dropped := slices.Clone(l.segments[:l.countBelow(min(offset, current()))])
 	if n := slices.IndexFunc(dropped, l.unsettled); n >= 0 {
 		dropped = dropped[:n]
 	}

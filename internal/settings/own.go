@@ -88,6 +88,9 @@ func ownTierRows() []row {
 		{"firn.tier.fetch.memory.bytes", Long, "134217728", ReadOnly, atLeast(8 << 20), Acts,
 			"Bytes of memory for remote reads, both cached and in progress. " +
 				"The default follows the node's memory, up to 8 GiB."},
+		{"firn.tier.eviction.enable", Boolean, "true", ReadOnly, nil, Acts,
+			"Whether a broker deletes its oldest uploaded segments, whatever local.retention.* says, to keep about a quarter " +
+				"of each log disk free."},
 		{"firn.tier.cache.bytes", Long, "-1", ReadOnly, atLeast(-1), Acts,
 			"Size in bytes of the local disk cache for repeated remote reads; 0 disables it and frees its space. -1 is 10 " +
 				"GiB, or no cache if the object store is a directory."},

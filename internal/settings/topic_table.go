@@ -83,7 +83,7 @@ func topicRetentionRows() []row {
 			"Maximum bytes of a partition, local and remote together, before its oldest segments are deleted; -1 is no limit."},
 		{"local.retention.ms", Long, "-2", ClusterWide, atLeast(-2), Acts,
 			"Milliseconds after which the local copy of an uploaded segment may be deleted; -2 uses retention.ms, and -1 " +
-				"keeps it."},
+				"keeps it. A disk that is short of space evicts it earlier (firn.tier.eviction.enable)."},
 		{"local.retention.bytes", Long, "-2", ClusterWide, atLeast(-2), Acts,
 			"Bytes of a partition that stay on the local disk after they are uploaded; -2 uses retention.bytes, and -1 is no " +
 				"limit."},

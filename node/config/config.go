@@ -286,6 +286,8 @@ type TierConfig struct {
 	FetchMemoryBytes int64
 	// FetchKeptBytes is the part of that which records may fill after they were read. If it is 0, they may fill all.
 	FetchKeptBytes int64
+	// Eviction deletes uploaded segments from disks that are short of space (firn.tier.eviction.enable, true).
+	Eviction bool
 	// CacheBytes bounds the files of what is read again and again (firn.tier.cache.bytes, 10 GiB; 0: there are none).
 	CacheBytes int64
 	// ReadAheadBytes bounds what is read ahead of one reader (firn.tier.read.ahead.bytes). It is −1, which leaves

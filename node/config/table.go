@@ -207,6 +207,7 @@ func tierRows(c *Config) []row {
 		{"firn.tier.checkpoint.interval.ms", into(&c.Tier.CheckpointInterval, milliseconds)},
 		{"remote.log.reader.threads", into(&c.Tier.FetchConcurrency, integer)},
 		{"firn.tier.fetch.memory.bytes", into(&c.Tier.FetchMemoryBytes, settings.ParseLong)},
+		{"firn.tier.eviction.enable", into(&c.Tier.Eviction, settings.ParseBool)},
 		{"firn.tier.cache.bytes", into(&c.Tier.CacheBytes, settings.ParseLong)},
 		{"firn.tier.read.ahead.bytes", into(&c.Tier.ReadAheadBytes, settings.ParseLong)},
 		{"remote.fetch.max.wait.ms", into(&c.Tier.FetchMaxWait, milliseconds)},

@@ -41,7 +41,7 @@ func changed() map[string]string {
 		"firn.socket.max.answer.bytes": "5", "firn.socket.max.requests.in.flight": "5", "firn.tier.cache.bytes": "5",
 		"firn.tier.checkpoint.interval.ms": "5000", "firn.tier.fetch.memory.bytes": "999999999",
 		"firn.tier.gc.grace.ms": "5", "firn.tier.read.ahead.bytes": "5", "firn.tier.reservation.ms": "999999",
-		"firn.tier.undo.ms": "5",
+		"firn.tier.undo.ms": "5", "firn.tier.eviction.enable": "false",
 		"firn.tier.roll.ms": "5000", "firn.tier.scrub.depth": "data", "firn.tier.scrub.interval.ms": "5",
 		"firn.tier.merge.bytes": "5", "firn.tier.upload.deadline.ms": "5000", "firn.tier.verify.max.bytes.per.second": "5",
 		"group.consumer.assignment.interval.ms": "5", "group.consumer.assignors": "range",

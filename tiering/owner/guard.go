@@ -197,6 +197,13 @@ func (g *Guard) Stopped() *StopError {
 	return g.decided.verdict.stop
 }
 
+// Owns reports whether a check has passed, and no later one has failed. An outage of the store does not change that.
+func (g *Guard) Owns() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.decided.verdict != nil && g.decided.verdict.stop == nil
+}
+
 // fresh returns the verdict of a check that starts after the call.
 func (g *Guard) fresh(ctx context.Context) (*verdict, error) {
 	g.mu.Lock()

@@ -78,7 +78,7 @@ func (t *Tracker) Confirm(ctx context.Context, id kafka.TopicIDPartition, from, 
 		return from, err
 	}
 	from = min(max(from, tree.Start), to)
-	bound := t.unsuspectedEnd(id, from, min(to, tree.End))
+	bound := t.UnsuspectedEnd(id, from, min(to, tree.End))
 	end, err := t.examineRange(ctx, tree, from, bound, content)
 	switch {
 	case err != nil || end >= to:
@@ -118,8 +118,8 @@ func (t *Tracker) examineRange(ctx context.Context, tree *manifest.Tree, from, t
 	return end, first
 }
 
-// unsuspectedEnd returns the first offset of [from, to) whose object is suspected, or to.
-func (t *Tracker) unsuspectedEnd(id kafka.TopicIDPartition, from, to int64) int64 {
+// UnsuspectedEnd returns the first offset of [from, to) whose object is suspected, or to.
+func (t *Tracker) UnsuspectedEnd(id kafka.TopicIDPartition, from, to int64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key := range t.objects[id] {

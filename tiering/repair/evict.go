@@ -47,7 +47,7 @@ type evictions struct {
 // disk.
 func (t *Tracker) Evictable(wanted Eviction) (end int64) {
 	id, e := wanted.Partition, &t.evictions
-	wanted.EndOffset = t.unsuspectedEnd(id, wanted.BaseOffset, wanted.EndOffset)
+	wanted.EndOffset = t.UnsuspectedEnd(id, wanted.BaseOffset, wanted.EndOffset)
 	if end = wanted.BaseOffset; end >= wanted.EndOffset {
 		return wanted.EndOffset
 	}

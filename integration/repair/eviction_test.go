@@ -1,0 +1,110 @@
+//go:build integration
+
+package repair
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// With the reserve of 64 KiB, a short disk evicts all of topic t, but only after the store has confirmed the objects.
+const shortDisk, almostFullDisk, largeDisk = 135_000, 100_000, 1 << 40
+
+func (c objectCluster) setFreeBytes(free int64, ids ...int) {
+	for _, id := range ids {
+		c.Member(id).Disks.Files.SetFreeBytes(free)
+	}
+}
+
+func (c objectCluster) expectNoEviction(ids ...int) {
+	c.Helper()
+	c.setFreeBytes(shortDisk, ids...)
+	c.Sleep(30 * time.Second)
+	c.awaitLocalStart(0, ids...)
+}
+
+func TestEvictionWaitsWhileItIsNotAllowed(t *testing.T) {
+	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.Member(3).Settings = []string{"firn.tier.eviction.enable=false"}
+		c.Restart(3)
+		c.AwaitInSync("t")
+		for _, setting := range []string{"remote.log.copy.disable=true", "remote.storage.enable=false"} {
+			c.Configure(4, "t", setting, "remote.log.delete.on.disable=true")
+			c.Sleep(time.Second)
+			c.expectNoEviction(1, 2, 3)
+			c.setFreeBytes(largeDisk, 1, 2, 3)
+			c.Configure(4, "t", "remote.log.copy.disable=false", "remote.storage.enable=true")
+		}
+		c.expectNoEviction(3)
+		c.setFreeBytes(shortDisk, 1, 2)
+		c.awaitLocalStart(300, 1, 2)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+	})
+}
+
+func TestEvictionStopsWhenTheBucketIsTakenOver(t *testing.T) {
+	withObjects(t, func(c objectCluster, _ []*kgo.Record) {
+		c.Sleep(5 * time.Second)
+		c.Voters = []int{5}
+		c.Restore(5, firn.RestoreOptions{Force: true})
+		c.Voters = []int{4}
+		c.Sleep(time.Minute)
+		c.expectNoEviction(1, 2)
+		c.Restart(3)
+		c.expectNoEviction(3)
+	})
+}
+
+func TestEvictionKeepsTheCopiesOfAMissingObject(t *testing.T) {
+	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		end := c.inject(testbed.SegmentPuts(), objectstore.Refuse()) // no repair
+		c.damage(c.Segments()[1], "missing")
+		c.setFreeBytes(shortDisk, 1, 2, 3)
+		c.awaitLocalStart(100, 1)
+		c.BreakBucket(new(objectstore.Refuse()))
+		c.setFreeBytes(almostFullDisk, 1, 2, 3)
+		c.Sleep(2 * time.Minute)
+		c.awaitLocalStart(100, 1)
+		c.awaitLocalStart(0, 2, 3) // their first segment ends at 200
+		c.setFreeBytes(shortDisk, 1, 2, 3)
+		end()
+		c.BreakBucket(nil)
+		c.Within(5*time.Minute, "the repaired object is evicted", func() bool { return c.localStart(1) == 300 })
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+	})
+}
+
+func TestEvictionWaitsForAnUnreachableStoreUntilTheDiskIsAlmostFull(t *testing.T) {
+	withObjects(t, func(c objectCluster, _ []*kgo.Record) {
+		c.BreakBucket(new(objectstore.Refuse()))
+		c.expectNoEviction(1, 2)
+		c.setFreeBytes(almostFullDisk, 2)
+		c.Within(2*time.Minute, "the follower evicts", func() bool { return c.localStart(2) == 300 })
+		c.awaitLocalStart(0, 1)
+	})
+}
+
+func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
+	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.setFreeBytes(shortDisk, 1, 2, 3)
+		c.awaitLocalStart(300, 1, 2, 3)
+		c.setFreeBytes(largeDisk, 1, 2, 3)
+		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		for _, id := range []int{1, 2} {
+			c.Restart(id)
+			c.AwaitInSync("t")
+		}
+		c.Sleep(time.Minute)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+		testbed.ExpectWords(t, c.ExpectHealth(4, "tier_disabling_waits"), "local.retention.ms", "remote.storage.enable=true")
+
+		c.Configure(4, "t", "local.retention.ms=1000")
+		c.Within(time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })
+	})
+}

@@ -1,0 +1,73 @@
+package upkeep
+
+import (
+	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/retention"
+)
+
+// Cache shows eviction the local logs of tiered partitions. All fields are needed.
+type Cache struct {
+	*Partitions
+	// Ready reports whether this process has passed the ownership check and has caught up with the metadata. Before
+	// that, tiered storage may have been disabled without its knowledge.
+	Ready func() bool
+	// UnsuspectedEnd returns the first offset of [from, to) whose object may be missing or corrupt, or to.
+	UnsuspectedEnd func(id kafka.TopicIDPartition, from, to int64) int64
+}
+
+var _ retention.Cache = Cache{}
+
+// allowsEviction takes no lock. The schemas stay, because every node must be able to load them during an outage.
+func allowsEviction(partition *replica.Partition) bool {
+	cfg := partition.Config()
+	return cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && !cfg.RegistryManaged && !partition.Attached()
+}
+
+// CachedLogs implements retention.Cache.
+func (c Cache) CachedLogs(dir string) (logs []retention.CachedLog, logBytes int64) {
+	ready, img := c.Ready(), c.Image()
+	for _, partition := range c.Replicas.Partitions() {
+		log, err := partition.Log()
+		if err != nil || partition.Attached() || log.Dir() != dir {
+			continue
+		}
+		logBytes += log.Size()
+		spec, known := img.PartitionByID(partition.ID())
+		if !ready || !known || spec.Tier == nil || !allowsEviction(partition) {
+			continue
+		}
+		retained := retainedLog{partition: partition, all: c.Partitions}
+		logs = append(logs, retention.CachedLog{
+			Partition: partition.TopicPartition(), Follower: retained.follows(), Segments: localSegments(log),
+			RemoteEnd:    spec.Tier.End,
+			EvictableEnd: c.UnsuspectedEnd(partition.ID(), log.LocalLogStartOffset(), retained.uploadedEnd(log)),
+		})
+	}
+	return logs, logBytes
+}
+
+// Evict implements retention.Cache.
+func (c Cache) Evict(tp kafka.TopicPartition, offset int64, confirmed func()) (bytes int64, err error) {
+	partition, err := c.Replicas.Partition(tp)
+	if err != nil {
+		return 0, retention.ErrUnknown
+	}
+	log, err := partition.Log()
+	if err != nil {
+		return 0, retention.ErrUnknown
+	}
+	retained := retainedLog{partition: partition, all: c.Partitions}
+	// Disabling tiered storage relies on the local start offsets that replicas report once they have the new settings.
+	// Applying those takes the log's lock, so no eviction can follow, however long it has waited for the disk.
+	return log.Evict(retained.confirmedEnd(log, offset, confirmed), func() bool { return allowsEviction(partition) })
+}
+
+// Roll implements retention.Cache. Unlike Partitions.Roll, it does not wait for a flush.
+func (c Cache) Roll(tp kafka.TopicPartition) error {
+	retained := c.Retained(tp)
+	if retained == nil {
+		return retention.ErrUnknown
+	}
+	return retained.Roll()
+}

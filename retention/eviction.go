@@ -1,0 +1,116 @@
+package retention
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// Disk is a log directory at one moment.
+type Disk struct {
+	FreeBytes    int64
+	LogBytes     int64 // of all its logs
+	ReserveBytes int64 // firn.log.dirs.reserve.bytes
+	Logs         []CachedLog
+}
+
+// CachedLog is a local log whose uploaded segments may be evicted.
+type CachedLog struct {
+	Partition kafka.TopicPartition
+	Follower  bool
+	Segments  []Segment // ascending; the last one is the active one
+	RemoteEnd int64
+	// EvictableEnd is RemoteEnd, or less if the bucket may lack some records.
+	EvictableEnd int64
+}
+
+// evictable returns the sealed segments that the bucket has.
+func (l CachedLog) evictable() []Segment {
+	end := slices.IndexFunc(l.Segments, func(s Segment) bool { return s.Active || s.EndOffset > l.EvictableEnd })
+	return l.Segments[:max(end, 0)]
+}
+
+// unsealedBytes returns the size of the segments that cannot be evicted before the leader rolls. A follower does not
+// know where the leader has rolled.
+func (l CachedLog) unsealedBytes() (total int64) {
+	for _, segment := range l.Segments {
+		if segment.Active || l.Follower && segment.EndOffset > l.RemoteEnd {
+			total += segment.Bytes
+		}
+	}
+	return total
+}
+
+func (d Disk) evictableBytes() (total int64) {
+	for _, log := range d.Logs {
+		total += bytesOf(log.evictable())
+	}
+	return total
+}
+
+// wantedBytes returns the free space that eviction maintains, for bursts and outages of the store. It does not follow
+// the size of the disk, most of which may belong to other programs.
+func (d Disk) wantedBytes() int64 { return 2*d.ReserveBytes + d.FreeBytes/4 + d.LogBytes/4 }
+
+func (d Disk) isShort() bool { return d.FreeBytes < d.wantedBytes() }
+
+// evictions returns the new local start offset for each of d.Logs, or 0 to leave it. The segments that were written
+// first go first.
+func (d Disk) evictions() []int64 {
+	starts := make([]int64, len(d.Logs))
+	if !d.isShort() {
+		return starts
+	}
+	type candidate struct {
+		log                          int
+		appendedAt, endOffset, bytes int64
+	}
+	var candidates []candidate
+	for i, log := range d.Logs {
+		appendedAt := int64(0)
+		for _, segment := range log.evictable() {
+			appendedAt = max(appendedAt, segment.LastAppendedAt) // a log loses its segments in order, whatever the clock did
+			candidates = append(candidates, candidate{i, appendedAt, segment.EndOffset, segment.Bytes})
+		}
+	}
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.appendedAt, b.appendedAt) })
+	// A little more than is missing, so that the next writes do not make the disk short again.
+	missing := d.wantedBytes() + d.wantedBytes()/16 - d.FreeBytes
+	for _, c := range candidates {
+		if missing <= 0 {
+			break
+		}
+		starts[c.log], missing = c.endOffset, missing-c.bytes
+	}
+	return starts
+}
+
+// rolls returns the logs whose active segments should be sealed early, because those alone could fill a small disk.
+// They may take a quarter of the space that is free or evictable. That leaves room for the writes during their upload,
+// also on a follower, which evicts a segment only after the leader's next one is uploaded.
+func (d Disk) rolls() (due []kafka.TopicPartition) {
+	var unsealed, written int64
+	for _, log := range d.Logs {
+		if bytes := log.unsealedBytes(); bytes > 0 {
+			unsealed, written = unsealed+bytes, written+1
+		}
+	}
+	limit := d.FreeBytes/4 + d.evictableBytes()/4
+	for _, log := range d.Logs {
+		if len(log.Segments) == 0 {
+			continue
+		}
+		active := log.Segments[len(log.Segments)-1]
+		switch {
+		case active.Bytes == 0:
+		case log.Follower:
+			if active.BaseOffset < log.RemoteEnd && (unsealed > limit || d.isShort()) {
+				due = append(due, log.Partition)
+			}
+		case unsealed > limit && active.Bytes >= limit/(2*written): // the smaller ones together take half the limit at most
+			due = append(due, log.Partition)
+		}
+	}
+	return due
+}
