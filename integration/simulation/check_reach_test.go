@@ -105,6 +105,7 @@ func rarePaths() []rarePath {
 		{name: repairedFromObject},
 		{name: repairedFromReplica},
 		{name: retentionKeptCopy},
+		{name: segmentsEvicted},
 		{name: noCopyReported},
 		{name: collectedWithoutCheckpoint},
 		{name: controllerWoken},

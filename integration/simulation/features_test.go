@@ -24,6 +24,7 @@ func features() []part {
 		{name: "distant-bucket", chance: 0.3, needs: []string{"tiered-storage"}, begin: distantBucket},
 		{name: "manifest-parts", chance: 0.6, needs: []string{"tiered-storage"}, begin: manifestParts},
 		{name: "few-shards", chance: 0.6, needs: []string{"tiered-storage"}, begin: fewShards},
+		{name: "short-disks", chance: 0.25, needs: []string{"tiered-storage"}, begin: shortDisks},
 		{name: "scrubs", chance: 0.4, begin: frequentScrubs},
 		{name: "retention", chance: 0.5, begin: shortRetention},
 		{name: "compaction", chance: 0.5, begin: compactedTopics},
