@@ -113,7 +113,7 @@ faults: build python ## test three processes under packet loss, SIGSTOP, and hun
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
 	long-links long-timers long-disasters long-race-rest long-race-parts long-guards long-containers long-replay long-scale \
-	long-years
+	long-years long-eviction
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -151,6 +151,10 @@ YEARS_PARTITIONS ?= 5000
 long-years: ## compare an hour on three brokers and 5,000 partitions with a day and with seven years of history
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 90m -v ./integration/scale -run '^TestAnHour' \
 	  -args -reference $(YEARS_PARTITIONS)
+
+long-eviction: build versitygw ## write 5 GiB to three processes with disks of 1 GiB in memory, and replay it
+	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/process \
+	  -run '^TestLongSmallDisks'
 
 long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v ./integration/clients \

@@ -22,8 +22,9 @@ type Cluster struct {
 	settings [][]string // of each node
 	dirs     []string
 	env      []string
-	login    []kgo.Opt  // see Options.Login
-	proxy    *nodeProxy // nil if the nodes reach each other directly
+	login    []kgo.Opt                 // see Options.Login
+	proxy    *nodeProxy                // nil if the nodes reach each other directly
+	prefix   func(dir string) []string // see Options.Prefix; may be nil
 }
 
 // ServeCluster starts a cluster with the settings that Kafka's documents give for a quorum, and waits until it serves.
@@ -36,14 +37,21 @@ func ServeCluster(t testing.TB, count int, set ...string) *Cluster {
 // serveClusterWith is ServeCluster with further environment variables.
 func serveClusterWith(t testing.TB, count int, env, set []string) *Cluster {
 	t.Helper()
+	c, quorum := newCluster(t, count, env, set)
+	c.serve(quorum)
+	return c
+}
+
+// newCluster prepares such a cluster, and returns it with the voters for serve.
+func newCluster(t testing.TB, count int, env, set []string) (*Cluster, []string) {
+	t.Helper()
 	c := &Cluster{t: t, env: env}
 	ports, quorum := freePorts(t, 3*count), []string{}
 	for i := range count {
 		quorum = append(quorum, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3*i]))
 		c.settings = append(c.settings, append(nodeOfCluster(i+1, ports[3*i:]), set...))
 	}
-	c.serve(quorum)
-	return c
+	return c, quorum
 }
 
 // serveProxiedCluster starts a cluster whose nodes reach each other through a proxy. Clients reach them directly.
@@ -113,7 +121,11 @@ func (c *Cluster) Start(i int) {
 }
 
 func (c *Cluster) begin(i int) {
-	c.Nodes[i] = Begin(c.t, Options{Dir: c.dirs[i], Set: c.settings[i], Env: c.env, Login: c.login})
+	options := Options{Dir: c.dirs[i], Set: c.settings[i], Env: c.env, Login: c.login}
+	if c.prefix != nil {
+		options.Prefix = c.prefix(c.dirs[i])
+	}
+	c.Nodes[i] = Begin(c.t, options)
 	if c.proxy != nil {
 		c.proxy.admit(i, c.Nodes[i].running.cmd.Process.Pid)
 	}

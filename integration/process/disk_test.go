@@ -29,9 +29,9 @@ const (
 )
 
 // onSmallDisk is the start of a command line whose program sees a file system in memory at dir, and nobody else does.
-func onSmallDisk(t *testing.T, dir string) []string {
+func onSmallDisk(t *testing.T, dir string, bytes int) []string {
 	t.Helper()
-	mount := fmt.Sprintf(`mount -t tmpfs -o size=%d tmpfs "$0" && exec "$@"`, smallDisk)
+	mount := fmt.Sprintf(`mount -t tmpfs -o size=%d tmpfs "$0" && exec "$@"`, bytes)
 	prefix := []string{"unshare", "-Urm", "sh", "-c", mount, dir}
 	if output, err := exec.Command(prefix[0], append(prefix[1:], "true")...).CombinedOutput(); err != nil {
 		Missing(t, "a mount in a namespace of its own (unshare -Urm)", fmt.Errorf("%w: %s", err, output))
@@ -107,7 +107,7 @@ func (f *filler) expectAllReadable(node *Node) {
 // somebody else puts there. Producers are told; everything else goes on; what is deleted makes room without a restart.
 func TestCR08CR09AFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	node := Serve(t, Options{Dir: dir, Prefix: onSmallDisk(t, dir), Set: []string{
+	node := Serve(t, Options{Dir: dir, Prefix: onSmallDisk(t, dir, smallDisk), Set: []string{
 		fmt.Sprintf("firn.log.dirs.reserve.bytes=%d", diskReserve), "log.retention.check.interval.ms=200",
 	}})
 	admin := kadm.NewClient(node.Client())
