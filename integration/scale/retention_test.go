@@ -13,15 +13,15 @@ import (
 // withSevenYears runs a scenario with a topic t whose oldest manifest parts do not fit into the node's memory.
 func withSevenYears(t *testing.T, body func(c *Cluster)) {
 	Run(t, 1, []string{"firn.tier.fetch.memory.bytes=8388608"}, func(c *Cluster) {
-		c.Seed("t", 120, c.Hourly(sevenYears/24, OldestParts))
+		c.Seed("t", 120, c.Hourly(sevenYears, OldestParts))
 		body(c)
 	})
 }
 
-const sevenYears = 2555 * 24 // in hours
+const allHours = sevenYears * 24
 
 func TestRetentionReadsNothingWhileNothingIsDue(t *testing.T) {
-	byAge, bySize := fmt.Sprint((sevenYears-10)*hourMillis), fmt.Sprint((sevenYears-11)*hourlyBytes-hourlyBytes/2)
+	byAge, bySize := fmt.Sprint((allHours-10)*hourMillis), fmt.Sprint((allHours-11)*hourlyBytes-hourlyBytes/2)
 	for name, test := range map[string]struct{ undoMs, setting, limit string }{
 		"by age, hidden":   {"259200000", "retention.ms", byAge},
 		"by size, removed": {"0", "retention.bytes", bySize},
@@ -47,7 +47,7 @@ func TestRetentionOfUntieredTopicsContinuesInAnOutage(t *testing.T) {
 		const partitions = 5
 		c.Create("plain", partitions, "remote.storage.enable=false", "retention.ms=60000")
 		c.Bucket.SetRules(objectstore.Rule{When: objectstore.Always(), Then: objectstore.Stall()})
-		c.Must(c.Alter("t", "retention.ms", fmt.Sprint((sevenYears-10)*hourMillis)))
+		c.Must(c.Alter("t", "retention.ms", fmt.Sprint((allHours-10)*hourMillis)))
 		time.Sleep(5 * time.Minute)
 		for partition := range int32(partitions) {
 			c.Write("plain", partition, "a")
