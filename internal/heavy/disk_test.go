@@ -107,7 +107,7 @@ func TestEachDiskHasItsOwnTurns(t *testing.T) {
 		name  string
 		steps int
 		files []string
-		turns time.Duration
+		turns int
 	}{
 		{"three disks work at once", 1, []string{"/a/t-0/log", "/b/t-1/log", "c/t-2/log"}, 1},
 		{"an idle disk lends no turn", 1, []string{"/b/t-0/log", "/b/t-1/log", "/b/t-2/log"}, 3},
@@ -124,7 +124,7 @@ func TestEachDiskHasItsOwnTurns(t *testing.T) {
 			for _, name := range test.files {
 				readers.Go(func() { b.File(farFile{size: 1, takes: time.Millisecond, name: name}).ReadAt([]byte{0}, 0) })
 			}
-			if readers.Wait(); time.Since(began) != test.turns*time.Millisecond {
+			if readers.Wait(); time.Since(began) != time.Duration(test.turns)*time.Millisecond {
 				t.Errorf("%s: the reads took %v, want %d ms", test.name, time.Since(began), test.turns)
 			}
 		})

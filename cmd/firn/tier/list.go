@@ -91,8 +91,8 @@ func writeJSONPages(w io.Writer, pages iter.Seq2[*tierObjects, error]) error {
 		}
 		text := bytes.TrimSuffix(buffer.Bytes(), []byte(end))
 		if started {
-			text = text[bytes.Index(text, []byte("[\n")):]
-			text[0] = ','
+			_, entries, _ := bytes.Cut(text, []byte("[\n"))
+			text = append([]byte(",\n"), entries...)
 		}
 		if _, err := w.Write(text); err != nil {
 			return err
