@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -106,5 +107,30 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 
 		c.Configure(4, "t", "local.retention.ms=1000")
 		c.Within(time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })
+	})
+}
+
+// Coordinators load their state only from the local log.
+func TestEvictionLeavesInternalTopicsOnDisk(t *testing.T) {
+	withObjects(t, func(c objectCluster, _ []*kgo.Record) {
+		const offsets = "__consumer_offsets"
+		c.CommitOffsets("g", "t", 1)
+		c.Configure(4, offsets, "remote.storage.enable=true", "firn.remote.roll.ms=1000")
+		c.Sleep(time.Minute)
+		c.setFreeBytes(almostFullDisk, 1, 2, 3)
+		c.awaitLocalStart(300, 1, 2, 3)
+		c.Sleep(time.Minute)
+		topic, _ := c.Inspect(4).Image().Topic(offsets)
+		var uploaded int64
+		for number, partition := range topic.Partitions {
+			uploaded += partition.Tier.End
+			for _, id := range partition.Replicas {
+				replica, _ := c.Inspect(int(id)).Replica(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)})
+				testbed.ExpectEqual(c.T, "the local log start offset", replica.LocalStart, 0)
+			}
+		}
+		if uploaded == 0 {
+			c.Error("no committed offset was uploaded")
+		}
 	})
 }

@@ -19,9 +19,11 @@ type Cache struct {
 var _ retention.Cache = Cache{}
 
 // allowsEviction takes no lock. The schemas stay, because every node must be able to load them during an outage.
+// So do the internal topics, which coordinators read only from the disk.
 func allowsEviction(partition *replica.Partition) bool {
 	cfg := partition.Config()
-	return cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && !cfg.RegistryManaged && !partition.Attached()
+	return cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && !cfg.RegistryManaged && !partition.Attached() &&
+		!kafka.IsInternalTopic(partition.TopicPartition().Topic)
 }
 
 // CachedLogs implements retention.Cache.
