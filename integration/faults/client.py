@@ -18,7 +18,8 @@ VALUE = b"x" * 200
 
 
 def report(error: KafkaError | None, message: Message) -> None:
-    outcome, detail = ("acked", message.offset()) if error is None else ("failed", error.name())
+    offset = -1 if message.offset() is None else message.offset()  # None if a later acknowledgement implies this one
+    outcome, detail = ("acked", offset) if error is None else ("failed", error.name())
     print(outcome, message.partition(), int(message.key()), detail, flush=True)
 
 
