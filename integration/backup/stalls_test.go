@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
@@ -76,5 +79,25 @@ func stopAndRestoreTwice(t *testing.T, uptime time.Duration) {
 		}
 		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b")
 		c.ExpectOffset("g", "t", 1)
+	})
+}
+
+// The new leader's log is shorter than the backup, so no upload would ever replace the old backup objects.
+func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
+	besideOneVoter(t, map[string][]int{"t": {4}}, func(c *testbed.Cluster) {
+		client := c.Client()
+		write(c, client, "t", 0, "lost with the disk")
+		client.Close()
+		c.Sleep(aPoint)
+		c.Crash(machine.LoseNothing, 4)
+		c.Wipe(4)
+		c.Sleep(125 * time.Minute)
+		c.Begin(4)
+		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+		write(c, c.Client(), "t", 0, "new")
+		c.Sleep(2 * time.Minute)
+		loseAllDisks(c)
+		expectExact(c, restore(c, firn.RestoreOptions{}))
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "new")
 	})
 }

@@ -239,7 +239,8 @@ func (b *broker) open(l *ledLog) (err error) {
 			return err
 		}
 	}
-	if l.Stalled && !b.round.last {
+	// A log that has diverged must be copied again, because its uploads may never reach the end of the old backup.
+	if l.Stalled && !b.round.last && l.continues(l.log.HighWatermark()) {
 		return fmt.Errorf("its segments have not been uploaded for %s", stalledAfter)
 	}
 	return nil
