@@ -12,9 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
+	offline "github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -89,12 +92,17 @@ func (e *erasing) await(stage image.ErasureStage) {
 	}
 }
 
-// expectErased checks the bucket at the moment when the erasure is done, and that it still restores all other records.
-func (e *erasing) expectErased() {
+func (e *erasing) expectNoCopy() {
 	e.Helper()
 	if e.await(image.ErasureDone); len(e.copies()) > 0 {
 		e.Fatalf("the erasure is done, but the key is in %q", e.copies())
 	}
+}
+
+// expectErased checks the bucket at the moment when the erasure is done, and that it still restores all other records.
+func (e *erasing) expectErased() {
+	e.Helper()
+	e.expectNoCopy()
 	e.loseAndRestore(firn.RestoreOptions{})
 	testbed.ExpectEqual(e.T, "records of t", committed(e.Cluster, "t", 0), "a b")
 	testbed.ExpectEqual(e.T, "records of the other topic", committed(e.Cluster, "other", 0), "x")
@@ -159,4 +167,42 @@ func TestErasureContinuesAfterARestore(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestErasureBelowTheBackupsFeatureLevelLeavesNoCopyInAPredecessor(t *testing.T) {
+	whileErasing(t, 1, func(e *erasing) {
+		old := e.ClusterID()
+		loseAllDisks(e.Cluster)
+		e.BeginAt(feature.Backup-1, 1)
+		e.Stop(1)
+		restore(e.Cluster, firn.RestoreOptions{Cluster: old, Topics: []string{"t"}})
+		e.ExpectLevel(feature.Backup - 1)
+		e.order()
+		e.expectNoCopy()
+	})
+}
+
+// The discarded objects have metadata log indexes that the adopting cluster has not reached yet.
+func TestErasureLeavesNoVersionOfADiscardedBackup(t *testing.T) {
+	whileErasing(t, 1, func(e *erasing) {
+		e.SetForAll("firn.backup.interval.ms", "0")
+		e.Sleep(2 * time.Minute)
+		e.Stop(1)
+		snapshot := e.Members[1].Disks.Clone(machine.LoseNothing, e.Random)
+		e.Begin(1)
+		for i := range 100 {
+			e.Configure(1, "other", fmt.Sprint("retention.bytes=", 1<<30+i))
+		}
+		e.SetForAll("firn.backup.interval.ms", "5000")
+		e.Sleep(aPoint)
+		e.Stop(1)
+		testbed.ExpectWords(e.T, fmt.Sprint(e.copies()), "/backup/records/")
+
+		e.Members[1].Disks = snapshot
+		e.Adopt(1, offline.AdoptOptions{Execute: true})
+		e.Begin(1)
+		e.Sleep(aPoint)
+		e.order()
+		e.expectNoCopy()
+	})
 }

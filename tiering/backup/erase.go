@@ -17,9 +17,11 @@ import (
 // log index. Newer objects contain no records that were in remote segments at that index. It returns a description of
 // what it is waiting for, or "" when done. Call it on the controller.
 func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err error) {
-	if !hasLevel(s.options.Metadata.Image()) {
+	if !s.mayHaveObjects() {
 		return "", nil
 	}
+	// The versions that Discard leaves may have any index. While the backup is on, the sweeper purges them.
+	off := s.interval.Load() == 0
 	ctx, cancel := watchdog.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 	bucket, err := s.options.Metadata.BucketRecord()
@@ -29,7 +31,7 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 	for _, cluster := range append([]kafka.UUID{s.location.Cluster}, bucket.Predecessors...) {
 		location := Location{s.options.Bucket, cluster}
 		isOlder := func(l *listed) bool {
-			return l.part == recordsPrefix && (cluster != s.location.Cluster || l.numbers[0] < index)
+			return l.part == recordsPrefix && (off || cluster != s.location.Cluster || l.numbers[0] < index)
 		}
 		first, err := location.firstRecords(ctx)
 		if err != nil {

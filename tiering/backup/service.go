@@ -129,6 +129,16 @@ func New(options Options) *Service {
 
 func hasLevel(img *image.Image) bool { return img.Supports(feature.Backup) }
 
+// mayHaveObjects reports whether the cluster may own backup objects. Below the backup's feature level, it can have
+// inherited them with restored topics.
+func (s *Service) mayHaveObjects() bool {
+	if hasLevel(s.options.Metadata.Image()) {
+		return true
+	}
+	bucket, err := s.options.Metadata.BucketRecord()
+	return err != nil || len(bucket.Predecessors) > 0
+}
+
 // Apply handles a metadata change without blocking.
 func (s *Service) Apply(img *image.Image, delta image.Delta) {
 	var interval time.Duration

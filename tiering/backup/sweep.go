@@ -43,7 +43,7 @@ func (s *sweeper) run(ctx context.Context) {
 	interval := min(max(s.options.Grace/3, minSweepInterval), maxSweepInterval)
 	for wait := firstSweepAfter; retry.SleepUntil(ctx, wait, s.sweepNow) == nil; {
 		busy := false
-		if img := s.options.Metadata.Image(); img.Controller == s.options.NodeID && hasLevel(img) {
+		if s.options.Metadata.Image().Controller == s.options.NodeID && s.mayHaveObjects() {
 			var err error
 			if busy, err = s.sweep(ctx); err != nil && ctx.Err() == nil {
 				busy = true
