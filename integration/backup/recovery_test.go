@@ -94,3 +94,18 @@ func TestQuorumRecoveryTakesADamagedBackupAsFarAsItIsIntact(t *testing.T) {
 		testbed.ExpectEqual(c.T, "records", committed(c, "gone", 0), "a")
 	})
 }
+
+// Only the restore point shows that the leader has continued without the survivor.
+func TestQuorumRecoveryTakesTheBackupIfTheSurvivorLeftTheISRAfterTheCheckpoint(t *testing.T) {
+	besideOneVoter(t, map[string][]int{"t": {1, 4}}, func(c *testbed.Cluster) {
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(aPoint)
+		c.Crash(machine.LoseNothing, 4)
+		write(c, c.Client(), "t", 0, "b c")
+		c.Sleep(aPoint)
+		c.Crash(machine.LoseNothing, 1)
+		testbed.ExpectEqual(c.T, "partitions that are behind", len(c.RecoverNode4().Behind), 1)
+		c.Sleep(time.Minute)
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b c")
+	})
+}

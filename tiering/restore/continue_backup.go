@@ -36,6 +36,7 @@ func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Buck
 		return nil, nil
 	}
 	plan.Backup = &Backup{Point: choice.Point}
+	c.Outdated = c.Outdated || choice.Point.Index > survivor.Index // for example, the survivor has left an ISR
 	lowest := fences(survivor, lost)
 	for i := range c.Topics {
 		topic := &c.Topics[i]
