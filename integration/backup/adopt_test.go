@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	offline "github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/owner"
 )
@@ -34,11 +35,11 @@ func drill(c *testbed.Cluster, patience time.Duration, rule objectstoretest.Rule
 	return ended
 }
 
-func takeBack(c *testbed.Cluster, cluster kafka.UUID) error {
+func takeBack(c *testbed.Cluster, cluster kafka.UUID, rules ...objectstoretest.Rule) error {
 	successor, err := checkpoint.Owner(c.Ctx(), c.Bucket, cluster)
 	if err == nil {
 		cfg, deps := c.Members[1].Setup()
-		deps.Bucket = c.Bucket
+		deps.Bucket = objectstoretest.NewFaulty(c.Bucket, nil, rules...)
 		_, err = offline.Adopt(c.Ctx(), cfg, deps, offline.AdoptOptions{TakeBack: successor, Execute: true})
 	}
 	return err
@@ -92,6 +93,37 @@ func TestTakeBackGivesUpWhatTheRestoreHasConverted(t *testing.T) {
 				testbed.ExpectSame(c.T, c.ReadAll("t", 0), sent)
 				testbed.ExpectEqual(c.T, "records", committed(c, "u", 0), "a b")
 				c.ExpectOffset("g", "u", 2)
+			})
+		})
+	}
+}
+
+// If that record stayed, every later restore would use its restore point instead of the newest.
+func TestTakeBackOutlastsARestoreThatIsRecordingItsPoint(t *testing.T) {
+	delay := func(op objectstore.Operation, key string, by time.Duration) objectstoretest.Rule {
+		return objectstoretest.Rule{
+			When: objectstoretest.And(objectstoretest.On(op), objectstoretest.KeyContains(key)), Then: objectstoretest.Delay(by),
+		}
+	}
+	for name, claimStays := range map[string]time.Duration{"finished": time.Millisecond, "running": 8 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, nil, func(c *testbed.Cluster) {
+				create(c, "t", 1)
+				write(c, c.Client(), "t", 0, "a")
+				c.Sleep(aPoint)
+				ended := drill(c, time.Hour, delay(objectstore.OpPut, "/backup/restored", 8*time.Second))
+				c.Sleep(5 * time.Second)
+				c.Must(takeBack(c, c.ClusterID(), delay(objectstore.OpDelete, "/claim", claimStays)))
+				if err := <-ended; !errors.Is(err, checkpoint.ErrTakenBack) {
+					c.Errorf("the restore ends with %v", err)
+				}
+				c.Sleep(2 * time.Minute)
+				write(c, c.Client(), "t", 0, "b")
+				c.Sleep(aPoint)
+				cluster := c.ClusterID()
+				loseAllDisks(c)
+				expectExact(c, restore(c, firn.RestoreOptions{Cluster: cluster}))
+				testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b")
 			})
 		})
 	}

@@ -103,7 +103,8 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 		return fmt.Errorf("convert the backup to remote segments: %w", err)
 	}
 	folder := backup.Location{Bucket: r.bucket, Cluster: whole.Cluster}
-	if err := folder.WriteRestored(ctx, backup.Restored{Point: b.Point, Groups: b.Groups}); err != nil {
+	err = folder.WriteRestored(ctx, backup.Restored{Point: b.Point, Groups: b.Groups})
+	if err := errors.Join(err, r.revertIfTakenBack(ctx)); err != nil { // a take-back may have missed that record
 		return err
 	}
 	r.converted = b
@@ -115,8 +116,7 @@ func isUnconverted(b *plan.Backup) bool { return b != nil && b.Point != nil && !
 // revertIfTakenBack abandons the converted segments and fails if this restore was undone with --take-back meanwhile.
 // The take-back itself cannot abandon segments that are uploaded after it.
 func (r *restoration) revertIfTakenBack(ctx context.Context) error {
-	claims, err := checkpoint.Claims(ctx, r.bucket, r.plan.Cluster)
-	if err != nil || len(claims) > 0 {
+	if undone, err := checkpoint.IsTakenBack(ctx, r.bucket, r.plan.Cluster, r.cluster); !undone {
 		return err
 	}
 	return errors.Join(checkpoint.ErrTakenBack, plan.RevertConversions(ctx, r.bucket, r.plan.Cluster))

@@ -59,6 +59,16 @@ func RecordStart(ctx context.Context, bucket objectstore.Bucket, cluster kafka.U
 	return decideOutcome(ctx, bucket, cluster, outcomeStarted, ErrTakenBack)
 }
 
+// IsTakenBack reports whether a TakeBack has begun to undo the restore of cluster into successor, or has completed.
+func IsTakenBack(ctx context.Context, bucket objectstore.Bucket, cluster, successor kafka.UUID) (bool, error) {
+	// The outcome is read first, because a TakeBack deletes it after the claim.
+	if outcome, err := readOutcome(ctx, bucket, successor); err != nil || outcome == outcomeTakenBack {
+		return err == nil, err
+	}
+	claims, err := Claims(ctx, bucket, cluster)
+	return err == nil && len(claims) == 0, err
+}
+
 // TakeBack undoes a restore whose cluster has never started.
 type TakeBack struct {
 	Successor kafka.UUID
