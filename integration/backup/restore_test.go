@@ -315,3 +315,19 @@ func TestRestoreFollowsTheLeaderOfAnUncleanElection(t *testing.T) {
 		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b c d")
 	})
 }
+
+func TestRestoreConvertsMorePartitionsThanOnePassTakes(t *testing.T) {
+	const partitions = 501
+	inCluster(t, 1, nil, func(c *testbed.Cluster) {
+		create(c, "t", partitions)
+		var records []*kgo.Record
+		for i := range int32(partitions) {
+			records = append(records, &kgo.Record{Topic: "t", Partition: i, Value: []byte("a")})
+		}
+		c.Produce(c.Client(), records...)
+		c.Sleep(2 * aPoint)
+		loseAllDisks(c)
+		expectExact(c, c.Restore(1, firn.RestoreOptions{}))
+		testbed.ExpectEqual(c.T, "segments", len(c.Segments()), partitions)
+	})
+}
