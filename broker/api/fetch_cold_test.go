@@ -187,3 +187,30 @@ func TestFetchDoesNotWaitForTheDiskForEver(t *testing.T) {
 		}
 	})
 }
+
+// A segment's transaction index is deleted with it, while a reader keeps its records.
+func TestFetchOfASegmentThatIsEvictedMeanwhileShowsNoAbortedRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &coldDisk{FS: vfs.NewMem()}
+		n := newTestNodeOn(t, disk, nil, storage.FlushGroup)
+		n.handlers.joiner = &fakeTransactions{}
+		n.createTopic("a", 1)
+		if code, _ := n.sendInTransaction(11, "a", inTransaction(5, 0, 0, "aborted")); code != 0 {
+			t.Fatal(code)
+		}
+		n.end("a", kmsg.WriteTxnMarkersRequestMarker{ProducerID: 5})
+		log := n.logs.Logs()[0]
+		check(t, log.Roll())
+		check(t, log.Flush())
+		disk.chill("/a-0/")
+		time.AfterFunc(100*time.Millisecond, func() {
+			defer disk.spin()
+			if bytes, err := log.Evict(2, func() bool { return true }); bytes == 0 {
+				t.Errorf("nothing was evicted: %v", err)
+			}
+		})
+		if values, _, stable := n.committed("a", 0); len(values) > 0 || stable != 2 {
+			t.Errorf("read %q, last stable offset %d", values, stable)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -171,21 +172,20 @@ func (j *coldJob) read() (storage.RemoteReadResult, error) {
 	j.partition.manager.options.Heavy.Yield()
 	found, err := log.Read(storage.ReadRequest{
 		Offset: j.request.Offset, MaxBytes: j.request.MaxBytes, AtLeastOne: j.request.AtLeastOne, UpTo: j.request.UpTo,
-		Recheck: j.recheck, Background: true,
+		Recheck: j.recheck, Background: true, WithAborted: j.isolation == ReadCommitted,
 	})
+	if errors.Is(err, storage.ErrNotLocal) { // the segment was deleted meanwhile, and the next fetch reads the bucket
+		return storage.RemoteReadResult{FirstOffset: j.offset, NextOffset: j.offset}, nil
+	}
 	if err != nil || found.Size == 0 {
 		return storage.RemoteReadResult{FirstOffset: found.FirstOffset, NextOffset: found.NextOffset}, err
 	}
 	result := storage.RemoteReadResult{
 		Region: found.Region.Unheld(), Release: found.Region.Release,
-		FirstOffset: found.FirstOffset, NextOffset: found.NextOffset,
+		FirstOffset: found.FirstOffset, NextOffset: found.NextOffset, Aborted: found.Aborted,
 	}
 	if err = j.partition.manager.options.Heavy.Load(found.Region); err != nil {
 		err = fmt.Errorf("read %s from %d: %w: %w", j.partition.topicPartition, j.offset, kafka.KafkaStorageError, err)
-	} else if j.isolation == ReadCommitted {
-		result.Aborted, err = log.AbortedTransactions(j.offset, found.NextOffset)
-	}
-	if err != nil {
 		found.Region.Release()
 		return storage.RemoteReadResult{}, err
 	}

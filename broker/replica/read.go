@@ -191,9 +191,9 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		upTo = result.LastStableOffset
 	}
 	recheck := f.Partition.isOutsideISR(params.Follower)
-	read, aborted, err := f.Partition.readLocal(log, params, storage.ReadRequest{
+	read, err := f.Partition.readLocal(log, params, storage.ReadRequest{
 		Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: atLeastOne, UpTo: upTo, Tally: params.tally,
-		Recheck: recheck,
+		Recheck: recheck, WithAborted: isolation == ReadCommitted,
 	})
 	local := errors.Is(err, vfs.ErrNotResident)
 	switch {
@@ -217,7 +217,7 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		}
 		return result, nil
 	}
-	result.Region, result.Aborted = read.Region, aborted
+	result.Region, result.Aborted = read.Region, read.Aborted
 	if isBehind(read, min(upTo, result.HighWatermark)) {
 		result.Heavy = m.options.Heavy
 	}
@@ -238,18 +238,13 @@ func outOfRange(log *storage.Log, params *FetchParams) kafka.Errno {
 // readLocal reads from the local log. It returns storage.ErrNotLocal for offsets that the reader has to get from the
 // bucket.
 func (p *Partition) readLocal(log *storage.Log, params *FetchParams, req storage.ReadRequest) (
-	read storage.ReadResult, aborted []storage.AbortedTransaction, err error,
+	read storage.ReadResult, err error,
 ) {
 	read, err = p.readUnlessErased(log, req)
-	if err == nil && params.Follower == nil && params.Isolation == ReadCommitted && req.Tally == nil && read.Size > 0 {
-		if aborted, err = log.AbortedTransactions(req.Offset, read.NextOffset); err != nil {
-			read.Region.Release()
-		}
-	}
 	if err != nil && params.Follower == nil && p.readsAround(req.Offset, err) {
 		err = storage.ErrNotLocal
 	}
-	return read, aborted, err
+	return read, err
 }
 
 // readLocal reads only from the page cache while the cold lane is running, and otherwise blocks on the disk.

@@ -28,6 +28,8 @@ type ReadRequest struct {
 	Recheck, RecheckAll bool
 	// Background makes the corruption check yield to live traffic. The caller must hold no lock.
 	Background bool
+	// WithAborted asks for ReadResult.Aborted. It has no effect with a Tally.
+	WithAborted bool
 }
 
 // ReadResult is a run of batches of one segment. An empty one means that nothing is there yet, or that the first
@@ -41,6 +43,8 @@ type ReadResult struct {
 	// Final is set, only with ReadRequest.Tally, if records follow in a later segment, so that waiting cannot add to
 	// the result.
 	Final bool
+	// Aborted are the aborted transactions that overlap the batches, ordered by first offset.
+	Aborted []AbortedTransaction
 }
 
 // Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result
@@ -101,6 +105,10 @@ func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 			result, err = view.read(req, offset, resident)
 		}
 		switch {
+		case err == nil && req.WithAborted && req.Tally == nil && result.Size > 0:
+			if result, err = l.withAborted(result, view.segment, req.Offset); err != errSegmentRemoved {
+				return result, err
+			}
 		case err == nil:
 			return result, nil
 		case err == io.EOF && view.nextBase >= 0: // compaction left a gap at the end of the segment

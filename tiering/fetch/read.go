@@ -204,6 +204,7 @@ func (r *Reader) readLocal(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	}
 	local, err := log.Read(storage.ReadRequest{
 		Offset: offset, MaxBytes: min(req.MaxBytes, maxChunkBytes), AtLeastOne: req.AtLeastOne, UpTo: req.UpTo,
+		WithAborted: true,
 	})
 	if err != nil {
 		return storage.RemoteReadResult{}, err
@@ -211,17 +212,13 @@ func (r *Reader) readLocal(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	if local.Size == 0 {
 		return nothing(req), nil
 	}
-	transactions, err := log.AbortedTransactions(offset, local.NextOffset)
-	if err == nil {
-		err = r.options.Heavy.Load(local.Region)
-	}
-	if err != nil {
+	if err := r.options.Heavy.Load(local.Region); err != nil {
 		local.Region.Release()
 		return storage.RemoteReadResult{}, err
 	}
 	return storage.RemoteReadResult{
 		Region: local.Region.Unheld(), Release: local.Region.Release,
-		FirstOffset: local.FirstOffset, NextOffset: local.NextOffset, Aborted: transactions,
+		FirstOffset: local.FirstOffset, NextOffset: local.NextOffset, Aborted: local.Aborted,
 	}, nil
 }
 
