@@ -248,6 +248,9 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	}
 	logStart := max(saved.LogStartOffset, remote.StartOffset)
 	start := max(logStart, remote.EndOffset)
+	if restored == nil && saved.FlushedOffset <= logStart && kafka.IsInternalTopic(l.topicPartition.Topic) {
+		start = logStart // coordinators read only the disk, so the replica copies the uploaded records too
+	}
 	if saved.FlushedOffset > start {
 		return &MissingError{PartitionDir: l.partitionDir().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}

@@ -57,6 +57,9 @@ func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
 
 // UploadedEnd returns the offset below which the local segments are known to be copies of the remote ones, or 0.
 func (l *Log) UploadedEnd(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderEpoch) int64 {
+	if kafka.IsInternalTopic(l.topicPartition.Topic) { // the bucket is no substitute: coordinators read only the disk
+		return 0
+	}
 	l.mu.Lock()
 	leads := l.leads
 	l.mu.Unlock()
