@@ -21,7 +21,7 @@ func newRepairer(b *base.Base, h *history, p *partitions) *repair.Repairer {
 			}
 			return partition.Log()
 		},
-		Repaired: p.retention.Wake,
+		Compacted: h.points.Compacted, Repaired: p.retention.Wake,
 	})
 	h.verifier.OnRequest(repairer.Recheck)
 	return repairer

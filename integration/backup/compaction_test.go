@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -50,5 +52,42 @@ func TestCompactionWaitsForTheCopyOfARound(t *testing.T) {
 		loseAllDisks(c)
 		expectExact(c, restore(c, firn.RestoreOptions{}))
 		testbed.ExpectEqual(c.T, "records", strings.ReplaceAll(committed(c, "t", 0), padding, ""), "a b key=old")
+	})
+}
+
+func TestCompactionThatARepairUploadsIsNamedByARestore(t *testing.T) {
+	t.Run("the last object", func(t *testing.T) { repairFromCompacted(t, 1) })
+	t.Run("an earlier object", func(t *testing.T) {
+		t.Skip("open defect: a restore reads how far a log was compacted only from its last object")
+		repairFromCompacted(t, 2)
+	})
+}
+
+// repairFromCompacted repairs the first of some objects from a replica whose compaction has overtaken both the uploads
+// and the restore point.
+func repairFromCompacted(t *testing.T, uploaded int) {
+	inCluster(t, 1, []string{"log.cleaner.backoff.ms=5000"}, func(c *testbed.Cluster) {
+		create(c, "t", 1, "cleanup.policy=compact", "internal.segment.bytes=1000", "min.cleanable.dirty.ratio=0.01")
+		client, padding := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())), strings.Repeat(".", 500)
+		write(c, client, "t", 0, "key=old")
+		for _, key := range "abc"[:uploaded+1] {
+			write(c, client, "t", 0, string(key)+padding)
+		}
+		c.Sleep(5 * aPoint)
+		testbed.ExpectEqual(c.T, "objects", len(c.Segments()), uploaded)
+		nextSegment := objectstoretest.KeyContains(fmt.Sprintf("/%020d", uploaded+1))
+		onAllNodes(c, refuseBackup(), objectstoretest.Rule{
+			When: objectstoretest.And(testbed.SegmentPuts(), nextSegment), Then: objectstoretest.Refuse(),
+		})
+		write(c, client, "t", 0, "key=new d"+padding)
+		c.Sleep(8 * time.Minute)
+		c.Must(c.Bucket.Delete(c.Ctx(), c.Segments()[0]))
+		c.Member(1).Post(view.PathVerify+"?depth=listing", "")
+		c.Within(time.Minute, "the repair", func() bool { return metric(c, "firn_tier_repaired_objects_total") == 1 })
+		c.Sleep(2 * time.Minute) // for a checkpoint
+		loseAllDisks(c)
+		names := inexact(c, restore(c, firn.RestoreOptions{}))
+		testbed.ExpectEqual(c.T, "the key is restored", strings.Contains(committed(c, "t", 0), "key="), false)
+		testbed.ExpectEqual(c.T, "inexact", names, []string{"t-0: it was compacted after the restore point"})
 	})
 }

@@ -45,6 +45,8 @@ type Options struct {
 	Log func(kafka.TopicIDPartition) (*storage.Log, error)
 	// AdoptedAt returns when an operator last gave up the objects that the store lacks, in Unix milliseconds, or 0.
 	AdoptedAt func(context.Context) (int64, error)
+	// Compacted returns the offset below which local compaction may have run, or 0 if the backup is off.
+	Compacted func(id kafka.TopicIDPartition, cleaned int64) int64
 	// Repaired is called after objects of a partition were replaced. It must not block.
 	Repaired func(kafka.TopicPartition)
 }

@@ -86,7 +86,7 @@ const (
 	askCompaction        // requests a pass of the log cleaner
 	askState             // returns Cleaned and Aborted
 	askBatches           // returns the first Batches of the range
-	askEnd               // returns Epochs and Producers at the end of the range
+	askEnd               // returns Epochs and Producers at the end of the range, and Compacted
 )
 
 type recordsRequest struct {
@@ -103,6 +103,7 @@ type recordsResponse struct {
 	Batches   []byte
 	Epochs    epochs.History
 	Producers []byte
+	Compacted int64 // see Options.Compacted
 }
 
 func (r *Repairer) serveRecords(_ context.Context, request recordsRequest) (response recordsResponse, _ error) {
@@ -127,6 +128,7 @@ func (r *Repairer) serveRecords(_ context.Context, request recordsRequest) (resp
 				response.Epochs = append(response.Epochs, entry)
 			}
 		}
+		response.Compacted = r.options.Compacted(request.Partition, log.Cleaned(storage.LocalCopy).Offset)
 		response.Producers, err = log.ReplayProducerSnapshot(to)
 	default:
 		err = rpc.ErrUnsupported
@@ -207,7 +209,9 @@ func (s *source) Read(ctx context.Context, from, to int64) ([]byte, error) {
 }
 
 // StateAt implements rewrite.Replica.
-func (s *source) StateAt(ctx context.Context, offset int64) (epochs.History, []byte, error) {
+func (s *source) StateAt(ctx context.Context, offset int64) (*segment.Tail, error) {
 	response, err := s.call(ctx, recordsRequest{Ask: askEnd, Range: Range{offset - 1, offset}})
-	return response.Epochs, response.Producers, err
+	return &segment.Tail{
+		LeaderEpochs: response.Epochs, ProducerSnapshot: response.Producers, CompactedEnd: response.Compacted,
+	}, err
 }

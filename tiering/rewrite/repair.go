@@ -9,7 +9,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/lease"
@@ -21,8 +20,8 @@ import (
 type Replica interface {
 	// Read returns the first batches of the offsets [from, to), or nothing if there are none.
 	Read(ctx context.Context, from, to int64) ([]byte, error)
-	// StateAt returns the leader epochs and the producer snapshot of the records below an offset.
-	StateAt(ctx context.Context, offset int64) (leaderEpochs epochs.History, producers []byte, err error)
+	// StateAt returns a tail with the LeaderEpochs, ProducerSnapshot and CompactedEnd of the records below an offset.
+	StateAt(ctx context.Context, offset int64) (*segment.Tail, error)
 }
 
 // Repair describes the replacement of a damaged segment or manifest object with a replica's records.
@@ -152,10 +151,11 @@ func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err e
 		}
 	}
 	s.aborted = (&abortedList{all: s.aborted}).byMarker()
-	last := &segment.Tail{LogStartOffset: l.start}
-	if last.LeaderEpochs, last.ProducerSnapshot, err = r.Replica.StateAt(ctx, s.endBase); err != nil {
+	last, err := r.Replica.StateAt(ctx, s.endBase)
+	if err != nil {
 		return 0, err
 	}
+	last.LogStartOffset = l.start
 	leased, held, id, err := l.lease(ctx, base, nil)
 	if err != nil {
 		return 0, err
