@@ -29,6 +29,7 @@ type sender struct {
 	changed bool      // there is progress since the last commit
 	failure error     // the writer's error; nothing may be committed after it
 
+	from            map[int32]int64 // where this run starts in each partition
 	sent, sentBytes int64
 }
 
@@ -37,14 +38,11 @@ func (j *job) send(writer *importer.Writer) error {
 	s := &sender{
 		scan: scan{j, make(chan *chunk, spareChunks)}, writer: writer, pace: limit.NewBytes(float64(j.rate.perSecond)),
 	}
-	pending := j.plan.pending()
+	s.from = j.plan.pending()
 	if err := s.commit(false); err != nil {
 		return err
 	}
 	err := s.Run(s.take, s.tick)
-	if err == nil {
-		err = j.checkSource(pending)
-	}
 	if s.failure == nil {
 		err = cmp.Or(err, s.commit(err == nil))
 	}
@@ -57,6 +55,12 @@ func (s *sender) take(c *chunk) error {
 	}
 	s.address(c)
 	at, next, deleted := &s.plan.Spans[c.span], c.next, c.deleted
+	// Check before the span can be committed as done, because a later run checks only the others.
+	if at.next < at.end && next >= at.end {
+		if err := s.checkSource(map[int32]int64{at.partition: s.from[at.partition]}); err != nil {
+			return err
+		}
+	}
 	if len(c.records) == 0 {
 		s.release(c)
 	} else if err := s.produce(c, at); err != nil {
