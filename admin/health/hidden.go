@@ -15,7 +15,8 @@ const lastUploadLate = 5 * time.Minute
 // disksAtRisk reports whether the checks so far have found that disk space is short or uploads are stuck.
 func (j *judge) disksAtRisk() bool {
 	return slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
-		return f.Check == "bucket_silent" || f.Check == "uploads_behind" || strings.HasPrefix(f.Check, "disk_")
+		return f.Check == "bucket_silent" || f.Check == "uploads_behind" || f.Check == "nodes_disk_full" ||
+			strings.HasPrefix(f.Check, "disks_")
 	})
 }
 
