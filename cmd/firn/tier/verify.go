@@ -87,6 +87,9 @@ func (v *verification) Busy() bool { return v.Running }
 func (v *verification) Progress() string {
 	text := fmt.Sprintf("%d of %d partitions, %s, %s read, %s", v.Verified, v.Partitions,
 		human.Count(int(v.Objects), "object"), human.Bytes(v.Bytes), human.Count(int(v.total()), "finding"))
+	if v.Running && v.Partitions == 0 && v.Objects == 0 && v.total() == 0 {
+		text = "starting"
+	}
 	if v.Error != "" {
 		text += "; waiting: " + v.Error
 	}

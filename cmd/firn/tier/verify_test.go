@@ -25,3 +25,16 @@ func TestAVerificationFailsOnlyIfTheMetadataDiffers(t *testing.T) {
 		}
 	}
 }
+
+func TestVerificationShowsNoCountsBeforeItHasAny(t *testing.T) {
+	for want, v := range map[string]*verification{
+		"starting":                   {Running: true},
+		"starting; waiting: timeout": {Running: true, Error: "timeout"},
+		"0 of 2 partitions":          {Running: true, Partitions: 2},
+		"0 of 0 partitions":          {},
+	} {
+		if got := v.Progress(); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -158,14 +158,19 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 			return err
 		}
 	}
+	var expiring []string
+	var age string // the topics of one command inherit the same retention
 	for _, topic := range c.Topics {
 		if ms := topic.RetentionMs; ms != nil && *ms >= 0 && !topic.ownRules {
-			_, err := fmt.Fprintf(w, "note: records are deleted once their timestamps are %s old; to keep them forever: firn "+
-				"topic alter %s -c retention.ms=-1\n", ageText(*ms), topic.Topic)
-			return err // the same note would apply to the other topics
+			expiring, age = append(expiring, topic.Topic), ageText(*ms)
 		}
 	}
-	return nil
+	if len(expiring) == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintf(w, "note: records are deleted once their timestamps are %s old; to keep them forever: firn "+
+		"topic alter %s -c retention.ms=-1\n", age, strings.Join(expiring, " "))
+	return err
 }
 
 // retentionOf returns a topic's effective retention time, and whether it is set on the topic rather than inherited.

@@ -179,3 +179,16 @@ func eachField(value any, visit func(name string)) {
 		}
 	}
 }
+
+func TestCreateNamesEveryNewTopicInItsRetentionNote(t *testing.T) {
+	week := int64(7 * 24 * 3_600_000)
+	created := createdTopics{Topics: []createdTopic{
+		{topicOutcome: topicOutcome{Topic: "a"}, RetentionMs: &week},
+		{topicOutcome: topicOutcome{Topic: "old", Status: "exists"}},
+		{topicOutcome: topicOutcome{Topic: "b"}, RetentionMs: &week},
+	}}
+	var out strings.Builder
+	if err := created.WriteText(&out); err != nil || !strings.HasSuffix(out.String(), "topic alter a b -c retention.ms=-1\n") {
+		t.Errorf("error %v, and the output:\n%s", err, &out)
+	}
+}
