@@ -120,7 +120,8 @@ func (s *distantStore) control(ctx context.Context, c distant.Control) (usage di
 		return usage, err
 	}
 	defer response.Body.Close()
-	return usage, json.NewDecoder(response.Body).Decode(&usage)
+	err = json.NewDecoder(response.Body).Decode(&usage)
+	return usage, err
 }
 
 // timed does some work with the delays on, which are off at all other times, and returns what it has asked for.

@@ -60,7 +60,8 @@ func eachObject(ctx context.Context, place string, visit func(bucketObject) erro
 		return visit(object)
 	}
 	if !cli.IsURL(place) {
-		return found, eachLocalObject(place, counting)
+		err = eachLocalObject(place, counting)
+		return found, err
 	}
 	location, err := url.Parse(place)
 	if err == nil && location.Scheme == "file" && location.Host == "" {
