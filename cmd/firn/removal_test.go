@@ -43,7 +43,7 @@ func TestRemovalByRetentionIsAnnounced(t *testing.T) {
 	for _, test := range [][]string{
 		{"topic create new -c retention.ms=604800", "use retention.ms=7d"},
 		{"topic alter tiered -c retention.ms=31536000 --dry-run", "would " + three, "8h45m36s", "retention.ms=365d",
-			"`firn topic alter tiered -c retention.ms=220752000000`", "`firn undo records tiered`"},
+			"`firn topic alter tiered -c retention.ms=220924800000`", "`firn undo records tiered`"},
 		{"topic alter tiered -c retention.ms=1d -c firn.undo.ms=0 --dry-run", three, final},
 		{"topic alter tiered local -c retention.ms=11d --dry-run"},
 		{"topic alter local -c retention.bytes=1GiB --dry-run"},
@@ -83,6 +83,10 @@ func TestRemovalLooksPastMarkersAndOddTimestamps(t *testing.T) {
 	s.expectWarning(t, "topic alter fast -c retention.ms=1d --dry-run", "about 2 of 2")
 	s.expectWords(t, "topic trim untimed --before @-1d", cli.ExitFailed, "has no timestamp")
 	s.expectWords(t, "topic trim marked --before @-6M", cli.ExitUsage, "ambiguous")
+	s.ok(t, "", "topic trim marked --before -2")
+	if left := s.ok(t, "", "consume marked --isolation read_committed"); left != "a\nnew\n" {
+		t.Errorf("%q is left instead of the last 2 records", left)
+	}
 	s.ok(t, "", "topic trim marked --before @-1d")
 	if left := s.ok(t, "", "consume marked"); left != "new\n" {
 		t.Errorf("%q is left after trimming", left)

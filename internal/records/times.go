@@ -24,6 +24,7 @@ var (
 	// durationPart is a number with its unit, which may be spelled out.
 	durationPart = regexp.MustCompile(`^ ?(\d+(?:\.\d+)?) ?` +
 		`(ms|s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:ours?)?|d(?:ays?)?|w(?:eeks?)?|y(?:ears?)?) ?`)
+	wholeYears = regexp.MustCompile(`^ ?(\d+) ?y`)
 	// capitalM matches the unit M, which is rejected because it means months in other programs.
 	capitalM = regexp.MustCompile(`\d ?M([^a-zA-Z]|$)`)
 )
@@ -91,16 +92,18 @@ func parseTimeBound(text string, now time.Time, from *Bound) (Bound, error) {
 	if moment, err := ParseTime(text, now); err == nil || strings.HasPrefix(text, "-") {
 		return Bound{Kind: AtTimestamp, Value: moment.UnixMilli()}, err
 	}
-	duration, err := parseDuration(strings.TrimPrefix(text, "+"))
+	length := strings.TrimPrefix(text, "+")
+	duration, err := parseDuration(length)
 	switch {
 	case err != nil:
 		return Bound{}, notATime(text)
 	case from == nil:
-		return Bound{}, fmt.Errorf("%q is not a time: -%s means that long ago", text, strings.TrimPrefix(text, "+"))
+		return Bound{}, fmt.Errorf("%q is not a time: -%s means that long ago", text, length)
 	case from.Kind != AtTimestamp:
 		return Bound{}, fmt.Errorf("%q is relative to the start of the range, which must then be a time", text)
 	}
-	return Bound{Kind: AtTimestamp, Value: from.Value + duration.Milliseconds()}, nil
+	leap := leapDays(length, time.UnixMilli(from.Value), 1)
+	return Bound{Kind: AtTimestamp, Value: from.Value + duration.Milliseconds() + leap.Milliseconds()}, nil
 }
 
 func notATime(text string) error { return fmt.Errorf("%q is not a time: try %s", text, TimeHelp) }
@@ -121,7 +124,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	}
 	if relative {
 		duration, err := parseDuration(ago)
-		return now.Add(-duration), err
+		return now.Add(-duration).Add(-leapDays(ago, now, -1)), err
 	}
 	today, clockOnly := now.UTC().Format(time.DateOnly), timeOfDay.MatchString(words)
 	if clockOnly {
@@ -186,6 +189,21 @@ func DigitsNote(ms int64) string {
 		return SecondsNote(ms)
 	}
 	return ""
+}
+
+// leapDays returns what parseDuration lacks to make calendar years of the whole years that a duration starts with.
+// They count forwards from a time if direction is 1, and backwards if it is -1.
+func leapDays(duration string, from time.Time, direction int) time.Duration {
+	match := wholeYears.FindStringSubmatch(duration)
+	if match == nil {
+		return 0
+	}
+	years, _ := strconv.Atoi(match[1]) // parseDuration rejects a number that is too large
+	to := from.UTC().AddDate(direction*years, 0, 0)
+	if direction < 0 && to.Day() != from.UTC().Day() { // 29 February has become 1 March
+		to = to.Add(-day)
+	}
+	return to.Sub(from).Abs() - time.Duration(years)*365*day
 }
 
 // parseDuration reads Go's durations, days, weeks and years of 365 days, as in 1d12h or 2 hours.

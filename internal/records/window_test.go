@@ -24,6 +24,8 @@ func TestWindowTimesHaveOneGrammar(t *testing.T) {
 		{"yesterday", "today", "2026-03-09T00:00", "2026-03-10T00:00"},
 		{"yesterday 8:00", "now", "2026-03-09T08:00", "2026-03-10T15:00"},
 		{"3 days ago", "now-1h30m", "2026-03-07T15:00", "2026-03-10T13:30"},
+		{"-7y", "3 years 1 day ago", "2019-03-10T15:00", "2023-03-09T15:00"},
+		{"2024-01-01", "1y", "2024-01-01T00:00", "2025-01-01T00:00"},
 		{"0", "60000", "1970-01-01T00:00", "1970-01-01T00:01"},
 	} {
 		from, to := at(test.from+":00Z"), at(test.to+":00Z")
@@ -44,6 +46,13 @@ func TestWindowTimesHaveOneGrammar(t *testing.T) {
 		if got, err := ParseTime(text, now); err != nil || got.UnixMilli() != at(want) {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
+	}
+}
+
+func TestWindowYearBeforeALeapDayIsWhole(t *testing.T) {
+	got, err := ParseTime("-1y", time.UnixMilli(at("2028-02-29T12:00:00Z")))
+	if err != nil || got.UnixMilli() != at("2027-02-28T12:00:00Z") {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 

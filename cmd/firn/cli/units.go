@@ -8,8 +8,8 @@ import (
 )
 
 // UnitsHelp describes what SettingValue reads, for the commands that change settings.
-const UnitsHelp = "Times take the units ms, s, m (minutes), h, d, w and y (365 days), as in 7y or 1h30m. Sizes take\n" +
-	"KiB, MiB, GiB and TiB; KB, MB, GB and TB mean the same."
+const UnitsHelp = "Times take the units ms, s, m (minutes), h, d, w and y (with leap days), as in 7y or 1h30m. " +
+	"Sizes take\nKiB, MiB, GiB and TiB; KB, MB, GB and TB mean the same."
 
 // SettingValue converts a time or size with a unit to the number that brokers expect. The setting's name decides
 // which units apply. Any other value is returned unchanged, for the broker to validate.
@@ -22,7 +22,7 @@ func SettingValue(name, value string) (string, error) {
 	case strings.HasSuffix(name, ".ms"):
 		// Units are case-sensitive: 6M may mean months, and reading it as minutes would empty a topic.
 		if ms, ok := sumOfUnits(value, map[string]int64{
-			"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": day, "w": 7 * day, "y": 365 * day,
+			"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": day, "w": 7 * day,
 		}); ok {
 			return ms, nil
 		}
@@ -49,19 +49,32 @@ func sumOfUnits(text string, units map[string]int64) (string, bool) {
 	term, sum := regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([A-Za-z]+)`), new(big.Rat)
 	for text != "" {
 		parts := term.FindStringSubmatch(text)
-		if parts == nil || units[parts[2]] == 0 {
+		if parts == nil {
 			return "", false
 		}
 		count, ok := new(big.Rat).SetString(parts[1])
 		if !ok {
 			return "", false
 		}
-		sum.Add(sum, count.Mul(count, big.NewRat(units[parts[2]], 1)))
+		unit := units[parts[2]]
+		if parts[2] == "y" { // include as many leap days as that many calendar years can have
+			count.SetInt(roundUp(count.Mul(count, big.NewRat(4*365+1, 4))))
+			unit = units["d"]
+		}
+		if unit == 0 {
+			return "", false
+		}
+		sum.Add(sum, count.Mul(count, big.NewRat(unit, 1)))
 		text = text[len(parts[0]):]
 	}
-	whole := new(big.Int).Quo(sum.Num(), sum.Denom())
-	if !sum.IsInt() {
+	whole := roundUp(sum)
+	return whole.String(), whole.IsInt64()
+}
+
+func roundUp(number *big.Rat) *big.Int {
+	whole := new(big.Int).Quo(number.Num(), number.Denom())
+	if !number.IsInt() {
 		whole.Add(whole, big.NewInt(1))
 	}
-	return whole.String(), whole.IsInt64()
+	return whole
 }

@@ -7,7 +7,8 @@ import (
 
 func TestSettingValueConvertsUnits(t *testing.T) {
 	for setting, want := range map[string]string{
-		"retention.ms=7y": "220752000000", "retention.ms=1h30m": "5400000", "retention.ms=1.5d": "129600000",
+		"retention.ms=1y": "31622400000", "retention.ms=4y1ms": "126230400001",
+		"retention.ms=7y": "220924800000", "retention.ms=1h30m": "5400000", "retention.ms=1.5d": "129600000",
 		"retention.ms=010s": "10000", "retention.ms=0.1ms": "1", "retention.ms=2 w": "1209600000",
 		"segment.bytes=256MiB": "268435456", "retention.bytes=2tb": "2199023255552", "segment.bytes=1m": "1048576",
 		"leader.replication.throttled.rate=1k": "1024",

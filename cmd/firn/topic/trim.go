@@ -42,7 +42,8 @@ func trimCommand() *cobra.Command {
 			"command says on stderr how many records that removes, and whether `firn undo records` can bring them\n" +
 			"back. It counts offsets, which include transaction markers and records removed by compaction.\n\n" +
 			"With a time, each partition then starts at its first record of that time or later. Older records\n" +
-			"that arrived after that one stay.",
+			"that arrived after that one stay. With -N, the command reads and keeps the last N records of each\n" +
+			"partition, however many offsets they span.",
 		Example: "  firn topic trim orders --before @2026-01-01 --dry-run\n" +
 			"  firn topic trim orders -p 0 --before 4711\n  firn topic trim orders --before end",
 		Args: cli.Takes(cobra.ExactArgs(1)),
@@ -114,7 +115,12 @@ func (t *trimmed) plan(client *cli.Session, partitions []int32, kept records.Off
 			return fmt.Errorf("partition %d ends at offset %d, before %d: select partitions with -p, write a time as @TIME, "+
 				"or use --before end", p.Partition, bounds.End, kept.From.Value)
 		}
-		one := trimmedPartition{Partition: p.Partition, From: bounds.LogStart, To: kept.Resolve(bounds).Start}
+		counted, err := kept.CountRecords(bounds, records.ScanLeader(client.Ctx, client.Client, topics[t.Topic],
+			kgo.ProcessFetchPartitionOpts{Topic: t.Topic, Partition: p.Partition}))
+		if err != nil {
+			return fmt.Errorf("find the newest records of partition %d: %w; --before also takes an offset", p.Partition, err)
+		}
+		one := trimmedPartition{Partition: p.Partition, From: bounds.LogStart, To: counted.Resolve(bounds).Start}
 		if kept.From.Kind == records.AtTimestamp {
 			keeps := func(ms int64) bool { return ms >= kept.From.Value }
 			if one.To, err = firstKept(client, topics[t.Topic], p.Partition, bounds, keeps); err != nil {
