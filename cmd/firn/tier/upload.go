@@ -25,7 +25,7 @@ type uploads struct {
 type upload struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Target    int64  `json:"target_offset"` // the high watermark when the command started
+	Target    int64  `json:"target_offset"` // the log end offset when the command started
 	RemoteEnd int64  `json:"remote_end_offset"`
 	Done      bool   `json:"done"`
 }
@@ -79,7 +79,7 @@ func startUploads(ctx context.Context, server *cli.HTTPFlag, topics []string) (u
 	return u, err
 }
 
-// sealTopics seals the active segments of topics, and returns the high watermarks that the uploads must reach. It reads
+// sealTopics seals the active segments of topics, and returns the log end offsets that the uploads must reach. It reads
 // them before sealing, because later records may be in a new active segment.
 func sealTopics(ctx context.Context, server *cli.HTTPFlag, topics []string) (*uploads, error) {
 	var status view.TierStatus
@@ -107,7 +107,7 @@ func sealTopics(ctx context.Context, server *cli.HTTPFlag, topics []string) (*up
 	return u, nil
 }
 
-// uploadTargets returns the high watermarks of all partitions of a topic, or nothing if the status lacks the topic.
+// uploadTargets returns the log end offsets of all partitions of a topic, or nothing if the status lacks the topic.
 func uploadTargets(ctx context.Context, server *cli.HTTPFlag, status *view.TierStatus, topic string) ([]upload, error) {
 	var targets []upload
 	for i := range status.Partitions {
@@ -115,7 +115,8 @@ func uploadTargets(ctx context.Context, server *cli.HTTPFlag, status *view.TierS
 			if p.HighWatermark < 0 {
 				return nil, errNoOffsets
 			}
-			targets = append(targets, upload{Topic: topic, Partition: p.Partition, Target: p.HighWatermark})
+			// A new leader's high watermark may be below committed records. An older release reports no log end offset.
+			targets = append(targets, upload{Topic: topic, Partition: p.Partition, Target: max(p.LogEnd, p.HighWatermark)})
 		}
 	}
 	if len(targets) == 0 {

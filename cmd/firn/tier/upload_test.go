@@ -42,3 +42,31 @@ func TestUploadWaitsForLeadersAndSealsOnce(t *testing.T) {
 		t.Errorf("error %v after %d seals, and the output:\n%s", err, seals.Load(), &out)
 	}
 }
+
+// The previous leader has committed up to offset 9, but the new one knows that only up to 5.
+func TestUploadWaitsForRecordsAboveNewLeadersHighWatermark(t *testing.T) {
+	var reads atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Path {
+		case view.PathTopics + "/t":
+			json.NewEncoder(w).Encode(view.Topic{Partitions: make([]view.TopicPartition, 1)})
+		case view.PathTier:
+			p := view.TierPartition{Topic: "t", End: 5, HighWatermark: 5, LogEnd: 9}
+			if reads.Add(1) > 1 {
+				p.End, p.HighWatermark = 9, 9
+			}
+			json.NewEncoder(w).Encode(view.TierStatus{Partitions: []view.TierPartition{p}})
+		default:
+			json.NewEncoder(w).Encode(view.Done{})
+		}
+	}))
+	defer server.Close()
+	var out strings.Builder
+	cmd := uploadCommand()
+	cmd.SetOut(&out)
+	cmd.SetArgs([]string{"t", "-f", "json", "--http", server.Listener.Addr().String()})
+	if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), `"remote_end_offset": 9`) {
+		t.Errorf("error %v, and the output:\n%s", err, &out)
+	}
+}
