@@ -90,6 +90,7 @@ type running struct {
 	client  *kgo.Client
 	admin   *kadm.Client
 	tls     *tls.Config // of the load; nil without
+	caFile  string      // the CA certificate, for clients in other processes
 }
 
 func (b *bench) say(format string, args ...any) {

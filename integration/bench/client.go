@@ -33,6 +33,12 @@ func clientRows() []entry {
 			Goals: goals, Seconds: 200,
 		}, run: run}
 	}
+	transactions := row("kafka-producer-transactions", "Kafka's ProducerPerformance with 1 KiB records, 16 partitions, "+
+		"acks=all, batch.size=131072 and linger.ms=5, in transactions of 10 ms",
+		nil, func(ctx context.Context, b *bench) (report.Result, error) {
+			return b.clientRow(ctx, transactionalProducer)
+		})
+	transactions.ByName, transactions.Seconds = true, 450
 	return []entry{
 		row("kgo-in", "franz-go produces 200 B records to one partition with acks=1 and otherwise its defaults",
 			[]report.Goal{
@@ -53,6 +59,7 @@ func clientRows() []entry {
 			nil, func(ctx context.Context, b *bench) (report.Result, error) {
 				return b.clientRow(ctx, consumerPerformance)
 			}),
+		transactions,
 	}
 }
 
@@ -60,6 +67,7 @@ func clientRows() []entry {
 type client struct {
 	// reads says that the topic must be full before.
 	reads       bool
+	overTLS     bool
 	recordBytes int
 	partitions  int // that it writes to, if more than one
 	blocks      int // 0 leaves it to the effort
@@ -72,9 +80,12 @@ type client struct {
 func (b *bench) clientRow(ctx context.Context, made func(*bench) client) (report.Result, error) {
 	kinds := []brokerKind{b.rival(firnOS), firnOS}
 	sides := map[brokerKind]*clientSide{}
-	work := made(b)
+	work, broker := made(b), b.broker
+	if work.overTLS {
+		broker = b.brokerWithTLS
+	}
 	for _, kind := range kinds {
-		r, err := b.broker(ctx, kind)
+		r, err := broker(ctx, kind)
 		if err != nil {
 			return report.Result{}, err
 		}
@@ -104,6 +115,9 @@ func (b *bench) newClientSide(ctx context.Context, r *running, work client) (*cl
 	var topic string
 	create := func(ctx context.Context) (err error) {
 		topic, err = b.topic(ctx, r, max(work.partitions, 1), nil)
+		if err == nil && work.partitions > 1 && len(r.nodes) == 1 { // createReplicated does it for a cluster
+			err = r.prime(ctx, topic, work.partitions)
+		}
 		return err
 	}
 	s.run = func(ctx context.Context, bytes int64) (int64, report.Values, error) {
@@ -135,6 +149,16 @@ func (b *bench) newClientSide(ctx context.Context, r *running, work client) (*cl
 		return nil, err
 	}
 	return s, r.sync()
+}
+
+// prime writes a record to each partition, so that a short run does not measure the creation of their files.
+func (r *running) prime(ctx context.Context, topic string, partitions int) error {
+	producer, err := r.eagerProducer()
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	return errors.Join(produceToEach(ctx, producer, topic, partitions), r.sync())
 }
 
 func kgoIn(b *bench) client {
@@ -208,14 +232,27 @@ func kgoOut(*bench) client {
 }
 
 func producerPerformance(b *bench) client {
+	return producerTool(b, "acks=1", "enable.idempotence=false")
+}
+
+func transactionalProducer(b *bench) client {
+	work := producerTool(b, "acks=all", "--transactional-id", "bench-java", "--transaction-duration-ms", "10")
+	work.partitions = 16
+	return work
+}
+
+// producerTool runs ProducerPerformance. The arguments are producer properties, followed by any flags.
+func producerTool(b *bench, args ...string) client {
 	const size = 1 << 10
 	return client{recordBytes: size, least: 200_000, blocks: b.options.effort.javaBlocks, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
 	) (report.Values, error) {
-		output, err := b.tool(ctx, "org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", r.Address,
+		output, err := b.tool(ctx, "org.apache.kafka.tools.ProducerPerformance", append([]string{
+			"--bootstrap-server", r.Address,
 			"--topic", topic, "--num-records", strconv.FormatInt(count, 10), "--record-size", strconv.Itoa(size),
 			"--throughput", "-1", "--warmup-records", strconv.FormatInt(count/3, 10),
-			"--command-property", "acks=1", "batch.size=131072", "linger.ms=5", "enable.idempotence=false")
+			"--command-property", "batch.size=131072", "linger.ms=5",
+		}, args...)...)
 		if err != nil {
 			return nil, err
 		}

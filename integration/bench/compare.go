@@ -30,6 +30,8 @@ type side struct {
 	bounded bool
 
 	bytes int64 // of a run, once it is warm
+	// unsteady says that the warm-up reached its time limit before it converged.
+	unsteady bool
 }
 
 func (s *side) name() string {
@@ -110,6 +112,9 @@ func (r *running) watch(ctx context.Context, period time.Duration, result *sampl
 	if err != nil {
 		return err
 	}
+	if r.kind == apacheKafka {
+		work = r.withCompilerShare(result, work)
+	}
 	watching, stop := context.WithCancel(ctx)
 	resident := make(chan int64, 1)
 	go func() { resident <- sampler.Watch(watching, period, r.pids()...) }()
@@ -132,6 +137,22 @@ func (r *running) watch(ctx context.Context, period time.Duration, result *sampl
 		result.values[report.Calls] = float64(usage.Reads+usage.Writes) / gigabytes
 	}
 	return nil
+}
+
+// withCompilerShare makes the work also record how much of the core Kafka's JIT compilers used meanwhile.
+func (r *running) withCompilerShare(result *sample, work func() error) func() error {
+	return func() error {
+		before, err := sampler.CompilerTime(r.pids()...)
+		if err != nil {
+			return err
+		}
+		if err := work(); err != nil {
+			return err
+		}
+		after, err := sampler.CompilerTime(r.pids()...)
+		result.values[report.Compiling] = 100 * (after - before).Seconds() / result.elapsed.Seconds()
+		return err
+	}
 }
 
 // used is the processor time of this process, those it has waited for, and all that belong to the row.
@@ -180,7 +201,7 @@ type comparison struct {
 	beside  *side // firn with its default policy; nil if the subject has it
 	blocks  int   // 0 leaves it to the effort
 	once    bool  // one run of each side is all, because a run takes long
-	// steady is the metric of which three runs must agree before it counts; "" needs no warm-up.
+	// steady is the rate that must stop rising in Kafka's warm-up; "" needs no warm-up.
 	steady report.Metric
 	// complete, which may be nil, adds values to the runs of a block that has just been measured.
 	complete func(ctx context.Context, block report.Block) error
@@ -196,12 +217,12 @@ func (b *bench) compare(ctx context.Context, c comparison) (report.Result, error
 		if s == nil {
 			continue
 		}
-		warm, steady, err := b.warmUp(ctx, s, c.steady)
+		warm, err := b.warmUp(ctx, s, c.steady)
 		if err != nil {
 			return result, err
 		}
 		result.WarmUp = max(result.WarmUp, float64(warm)/1e9)
-		result.Unsteady = result.Unsteady || !steady
+		result.Unsteady = result.Unsteady || s.unsteady
 	}
 	b.foreign = nil
 	if c.once {
@@ -250,9 +271,6 @@ func (b *bench) block(ctx context.Context, c comparison) (report.Block, error) {
 	return block, nil
 }
 
-// agree is how close three runs must be.
-const agree = 0.05
-
 // compileTime is how long a new cluster of Kafka is warmed at least.
 const compileTime = 5 * time.Minute
 
@@ -269,39 +287,43 @@ func (r *running) compiles(warmed time.Duration, effort effort) bool {
 }
 
 // warmUp finds out how many bytes make a run of the wanted length, which takes a short run and a whole one. Kafka goes
-// on until three runs agree in a metric, or it has had enough. It tells how many bytes it took.
-func (b *bench) warmUp(ctx context.Context, s *side, metric report.Metric) (total int64, steady bool, err error) {
+// on until it has converged or reached the time limit. It tells how many bytes it took.
+func (b *bench) warmUp(ctx context.Context, s *side, metric report.Metric) (total int64, err error) {
 	if metric == "" {
-		return 0, true, nil
+		return 0, nil
 	}
 	effort := b.options.effort
 	const first = 32 << 20
 	s.bytes = first
-	var numbers []float64
+	var runs []report.Values
 	for began := time.Now(); ; {
 		run, err := b.once(ctx, s)
 		if err != nil {
-			return total, false, err
+			return total, err
 		}
 		if run.bytes == 0 {
-			return total, false, fmt.Errorf("a run on %s did nothing", s.name())
+			return total, fmt.Errorf("a run on %s did nothing", s.name())
 		}
 		total += run.bytes
-		numbers = append(numbers, run.values[metric])
+		runs = append(runs, run.values)
+		if share, ok := run.values[report.Compiling]; ok {
+			b.say("warming up %s: %.0f %s, JIT compilers at %.1f %%", s.name(), run.values[metric], metric, share)
+		}
 		s.bytes = max(int64(float64(run.bytes)/run.elapsed.Seconds()*effort.runSeconds), 1<<20)
 		if !s.bounded {
 			s.bytes = min(s.bytes, effort.mostPerRun)
 		}
-		warmed, steady := time.Since(began), report.Steady(numbers, agree)
+		warmed, steady := time.Since(began), report.Converged(runs, metric)
 		switch {
-		case len(numbers) == 1 && run.elapsed.Seconds() < effort.runSeconds:
+		case len(runs) == 1 && run.elapsed.Seconds() < effort.runSeconds:
 		case s.broker == nil || s.broker.kind != apacheKafka:
-			return total, true, nil
+			return total, nil
 		case s.broker.compiles(warmed, effort):
-		case steady || warmed > effort.mostWarmUp:
+		case steady || warmed > effort.mostWarmUp*time.Duration(len(s.broker.nodes)):
 			s.broker.warmed += warmed
-			b.say("%s is warmed with %.1f GB: %.4g %s", s.name(), float64(total)/1e9, numbers, metric)
-			return total, steady, nil
+			s.unsteady = !steady
+			b.say("%s is warmed with %.1f GB, converged: %t", s.name(), float64(total)/1e9, steady)
+			return total, nil
 		}
 	}
 }

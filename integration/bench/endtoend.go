@@ -114,7 +114,7 @@ func (b *bench) openSide(ctx context.Context, kind brokerKind, load openLoad, ba
 		after: func(ctx context.Context) error { return r.drop(ctx, produce.Topic) },
 	}
 	produce.PerSecond = 1e6 // more than any broker takes
-	_, _, err = b.warmUp(ctx, s, report.Rate)
+	_, err = b.warmUp(ctx, s, report.Rate)
 	produce.PerSecond, s.bytes = load.perSecond(batch), load.bytes(b.options.effort)
 	return s, err
 }

@@ -66,7 +66,7 @@ type effort struct {
 	javaBlocks int     // in place of blocks where each run starts Java; 0 is as many
 	runSeconds float64 // that a run is made to take
 	mostPerRun int64   // bytes
-	// A row warms Kafka for leastWarmUp, and on until three runs agree or mostWarmUp is over.
+	// A row warms Kafka for leastWarmUp, and on until it has converged or had mostWarmUp for each node.
 	leastWarmUp, mostWarmUp time.Duration
 	openSeconds             float64       // that a run of an open loop takes
 	settling                time.Duration // for what a broker does of its own after its start
@@ -78,14 +78,14 @@ type effort struct {
 
 // thorough is what the page is made with.
 var thorough = effort{
-	blocks: 5, runSeconds: 3, mostPerRun: 2e9, leastWarmUp: 30 * time.Second, mostWarmUp: time.Minute, openSeconds: 6,
-	settling: settling, startRepeats: 3, historyBytes: 4e9, scale: 1, withDefault: true,
+	blocks: 5, runSeconds: 3, mostPerRun: 2e9, leastWarmUp: 30 * time.Second, mostWarmUp: 6 * time.Minute,
+	openSeconds: 6, settling: settling, startRepeats: 3, historyBytes: 4e9, scale: 1, withDefault: true,
 }
 
 // brief has shorter runs, and less time for Kafka's compiler.
 var brief = effort{
 	name:   "brief",
-	blocks: 3, runSeconds: 2, mostPerRun: 1e9, leastWarmUp: 15 * time.Second, mostWarmUp: 20 * time.Second, openSeconds: 2,
+	blocks: 3, runSeconds: 2, mostPerRun: 1e9, leastWarmUp: 15 * time.Second, mostWarmUp: 2 * time.Minute, openSeconds: 2,
 	settling: settling, startRepeats: 2, historyBytes: 15e8, scale: 1, javaBlocks: 1,
 }
 

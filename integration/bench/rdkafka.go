@@ -28,8 +28,9 @@ func rdkafkaRows() []entry {
 	}
 	return []entry{
 		row("rdkafka-producer-perf", "produces 1 KiB records to one partition with acks=1, batch.size=131072 and linger.ms=5",
-			rdkafka(client{}, "-P", "-s", strconv.Itoa(rdkafkaRecordBytes), "-a", "1",
-				"-X", "batch.size=131072", "-X", "linger.ms=5")),
+			rdkafkaProducer(client{})),
+		row("rdkafka-producer-p500", "produces as in `rdkafka-producer-perf`, each record to a random one of 500 partitions",
+			rdkafkaProducer(client{partitions: 500}, "-X", "sticky.partitioning.linger.ms=0")),
 		// With a full queue it would rest for a second.
 		row("rdkafka-consumer-perf", "consumes 1 KiB records from one partition with queued.max.messages.kbytes=2097151",
 			rdkafka(client{reads: true}, "-C", "-o", "beginning", "-X", "queued.max.messages.kbytes=2097151")),
@@ -38,13 +39,25 @@ func rdkafkaRows() []entry {
 
 const rdkafkaRecordBytes = 1 << 10
 
+func rdkafkaProducer(work client, args ...string) client {
+	return rdkafka(work, append([]string{
+		"-P", "-s", strconv.Itoa(rdkafkaRecordBytes), "-a", "1", "-X", "batch.size=131072", "-X", "linger.ms=5",
+	}, args...)...)
+}
+
 // rdkafka has a client's work done by rdkafka_performance, on the client's processor.
 func rdkafka(work client, args ...string) client {
 	work.recordBytes, work.least = rdkafkaRecordBytes, 300_000
 	work.run = func(ctx context.Context, b *bench, r *running, topic string, count int64) (report.Values, error) {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // it tries again for ever
 		defer cancel()
-		where := []string{"-b", r.Address, "-t", topic, "-p", "0", "-c", strconv.FormatInt(count, 10)}
+		where := []string{"-b", r.Address, "-t", topic, "-c", strconv.FormatInt(count, 10)}
+		if work.partitions <= 1 {
+			where = append(where, "-p", "0")
+		}
+		if work.overTLS {
+			where = append(where, "-X", "security.protocol=ssl", "-X", "ssl.ca.location="+r.caFile)
+		}
 		output, err := exec.CommandContext(ctx, b.options.rdkafka, append(where, args...)...).CombinedOutput()
 		if err != nil {
 			return nil, fmt.Errorf("rdkafka_performance, which `make rdkafka` builds: %w\n%s", err, output)

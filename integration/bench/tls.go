@@ -32,6 +32,8 @@ func tlsRows() []entry {
 			Goals:   []report.Goal{{Metric: report.Rate, Value: 1.5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.6}},
 		}
 	}
+	withClient := row("rdkafka-producer-tls", "A", "Like `rdkafka-producer-perf`")
+	withClient.Metrics, withClient.Goals = []report.Metric{report.Messages, report.Rate, report.CPUPerGB, report.Busy}, nil
 	return []entry{{
 		Row: row("tls-produce", load.class, load.what()),
 		run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceOverTLS(ctx, load) },
@@ -39,6 +41,11 @@ func tlsRows() []entry {
 		Row: row("tls-consume", "–", fmt.Sprintf("Like `consume-hot-%d`", consumers)),
 		run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.consumeRow(ctx, consumers, b.rival(firnOS), b.brokerWithTLS)
+		},
+	}, {
+		Row: withClient,
+		run: func(ctx context.Context, b *bench) (report.Result, error) {
+			return b.clientRow(ctx, func(*bench) client { return rdkafkaProducer(client{overTLS: true}) })
 		},
 	}}
 }
@@ -80,6 +87,7 @@ func (b *bench) brokerWithTLS(ctx context.Context, kind brokerKind) (*running, e
 		if err != nil {
 			return nil, err
 		}
+		r.caFile = certtest.Write(dir, "ca.pem", ca.PEM())
 		r.Address, r.tls = address, &tls.Config{
 			ServerName: "127.0.0.1", RootCAs: ca.Pool(), DynamicRecordSizingDisabled: true, VerifyConnection: checkSuite,
 		}

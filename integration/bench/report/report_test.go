@@ -128,6 +128,38 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	}
 }
 
+func TestConvergedNeedsIdleCompilersAndNoGain(t *testing.T) {
+	for name, c := range map[string]struct {
+		rates     []float64
+		compiling float64
+		want      bool
+	}{
+		"too few runs":       {[]float64{100, 100, 100, 100, 100, 100, 100}, 0, false},
+		"noisy but level":    {[]float64{10, 360, 280, 375, 320, 415, 315, 350, 290}, 1, true},
+		"rising slowly":      {[]float64{100, 102, 104, 106, 108, 110, 112, 114}, 1, false},
+		"level but compiles": {[]float64{100, 100, 100, 100, 100, 100, 100, 100}, 10, false},
+	} {
+		var runs []Values
+		for _, rate := range c.rates {
+			runs = append(runs, Values{Rate: rate, Compiling: c.compiling})
+		}
+		if got := Converged(runs, Rate); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestSummaryShowsTransactionsOnceTheyAreMeasured(t *testing.T) {
+	file, lines := testFile(), []Headline{{Row: "new", Metric: Transactions, Title: "New", Unit: "a second"}}
+	if text := file.Summary(nil, lines); strings.Contains(text, "| New |") {
+		t.Errorf("without a result:\n%s", text)
+	}
+	file.Results["new"] = Result{Blocks: []Block{{Subject: []Values{{Transactions: 2}}, Base: []Values{{Transactions: 1}}}}}
+	if text := file.Summary(nil, lines); !strings.Contains(text, "| New | **2 a second** | 1 a second |") {
+		t.Errorf("with a result:\n%s", text)
+	}
+}
+
 func TestSummaryShowsColdReplayOnceItIsMeasured(t *testing.T) {
 	file, rows := testFile(), []Row{{Name: "cold", Section: DistantSection}}
 	lines := []Headline{{Row: "cold", Metric: Elapsed, Title: "Replay", Unit: "s"}}
@@ -177,18 +209,6 @@ func TestSpreadAndSteadiness(t *testing.T) {
 	}
 	if _, ok := SpreadOf(nil); ok {
 		t.Error("no numbers have a median")
-	}
-	for _, c := range []struct {
-		numbers []float64
-		want    bool
-	}{
-		{[]float64{100, 100}, false},
-		{[]float64{10, 100, 103, 104}, true},
-		{[]float64{100, 103, 106}, false},
-	} {
-		if got := Steady(c.numbers, 0.05); got != c.want {
-			t.Errorf("%v: %v", c.numbers, got)
-		}
 	}
 	v := Values{Rate: 123.456789, P99: 0.000012345678, Max: math.Inf(1)}
 	v.Round()

@@ -53,7 +53,7 @@ type Result struct {
 	Default []Values `json:"default,omitempty"`
 	// Foreign is the share of the machine that others used, from 0 to 1: the median of all runs.
 	Foreign float64 `json:"foreign"`
-	// WarmUp is how many GB went before, and Unsteady says that the runs did not agree even then.
+	// WarmUp is how many GB went before, and Unsteady says that Kafka's warm-up did not converge.
 	WarmUp   float64 `json:"warmUpGB,omitempty"`
 	Unsteady bool    `json:"unsteady,omitempty"`
 	// Failed is why there are no numbers.
@@ -203,12 +203,17 @@ func mean(numbers []float64) float64 {
 	return total / float64(len(numbers))
 }
 
-// Steady reports whether the last three of some numbers agree within a share of their mean.
-func Steady(numbers []float64, within float64) bool {
-	const last = 3
-	if len(numbers) < last {
+// Converged reports whether a JVM is warm after some runs: its JIT compilers are nearly idle, and a rate has stopped
+// rising. The runs need not agree with each other, because no warm-up removes the noise of the machine.
+func Converged(runs []Values, rate Metric) bool {
+	const (
+		window       = 4 // runs
+		maxGain      = 1.05
+		maxCompiling = 3 // percent; a compiler with a backlog gets more, even beside twenty busy threads
+	)
+	if len(runs) < 2*window {
 		return false
 	}
-	tail := numbers[len(numbers)-last:]
-	return slices.Max(tail)-slices.Min(tail) <= within*mean(tail)
+	previous, last := runs[len(runs)-2*window:][:window], runs[len(runs)-window:]
+	return mean(of(Compiling, last)) <= maxCompiling && mean(of(rate, last)) <= maxGain*mean(of(rate, previous))
 }

@@ -43,6 +43,7 @@ const (
 	Messages     Metric = "messages/s"
 	Commits      Metric = "commits/s"
 	Transactions Metric = "transactions/s"
+	Compiling    Metric = "JIT compilers, % of the core"
 	CPUPerGB     Metric = "CPU-s/GB"
 	P50          Metric = "p50, ms"
 	P99          Metric = "p99, ms"

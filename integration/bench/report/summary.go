@@ -26,8 +26,7 @@ range.`
 	atDefaults = `## Kafka at its defaults
 
 Neither broker waits for the disk. A single firn node would [by default](reference/guarantees.md#durability), so it
-runs with ` + "`firn.log.flush.policy=os`" + `. Three nodes run with firn's defaults. They share one core and one disk,
-and Kafka's JIT compilers had not finished warming up, which favours firn.`
+runs with ` + "`firn.log.flush.policy=os`" + `. Three nodes run with firn's defaults. They share one core and one disk.`
 
 	withFlush = "## Kafka with `flush.messages=1`" + `
 
@@ -44,7 +43,7 @@ requests for the same objects, 32 at a time, which do not decode or verify anyth
 		"warm-up for Kafka.\n" +
 		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
 		"by default. The machine is virtual and its timings vary, so compare figures only within a row.\n" +
-		"Where the warm-up did not converge, three runs still differed by more than 5 %, which may favour firn.\n" +
+		"Where the warm-up did not converge, it reached its time limit, and Kafka may be faster than shown.\n" +
 		"The `kill -9` rows have one run each (`BLOCKS=1`)."
 )
 
@@ -54,13 +53,14 @@ func (f *File) WriteSummary(name string, rows []Row, headlines []Headline) error
 }
 
 // Summary returns the text of docs/benchmarks.md. Rows in which Kafka flushes every message come last, in their own
-// table. So do those of DistantSection, once they are measured.
+// table. So do those of DistantSection, once they are measured. A row that has never run is left out.
 func (f *File) Summary(rows []Row, headlines []Headline) string {
 	var standard, flushed, cold []string
 	var results []Result
 	for _, h := range headlines {
-		result := f.Results[h.Row]
+		result, ran := f.Results[h.Row]
 		switch {
+		case !ran:
 		case slices.ContainsFunc(rows, func(r Row) bool { return r.Name == h.Row && r.Section == DistantSection }):
 			if len(result.Blocks) > 0 {
 				cold = append(cold, h.line(result, ""))
@@ -100,7 +100,7 @@ func (h Headline) line(result Result, remark string) string {
 		return fmt.Sprintf("| %s%s | not measured | | |", h.Title, remark)
 	}
 	ours, theirs := number(firn.Median)+" "+h.Unit, number(kafka.Median)+" "+h.Unit
-	higherIsBetter := h.Metric == Rate
+	higherIsBetter := h.Metric == Rate || h.Metric == Transactions
 	switch {
 	case ours == theirs:
 	case (firn.Median > kafka.Median) == higherIsBetter:

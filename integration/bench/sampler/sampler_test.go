@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -19,6 +20,20 @@ func TestAProcessorTimeIsFoundBehindAnyName(t *testing.T) {
 		if got, _, err := parseStat([]byte(wrong)); err == nil {
 			t.Errorf("%q is read as %v", wrong, got)
 		}
+	}
+}
+
+func TestCompilerTimeCountsOnlyCompilerThreads(t *testing.T) {
+	thread := func(name string) *fstest.MapFile {
+		return &fstest.MapFile{Data: []byte("7 (" + name + ") S 1 7 7 0 -1 4194560 1 2 3 4 75 25 30 5")}
+	}
+	threads := fstest.MapFS{"7/stat": thread("java")}
+	if got, err := compilerTime(threads); err == nil {
+		t.Errorf("got %v without compiler threads, want an error", got)
+	}
+	threads["8/stat"], threads["9/stat"] = thread("C1 CompilerThre"), thread("C2 CompilerThre")
+	if got, err := compilerTime(threads); err != nil || got != 2*time.Second {
+		t.Errorf("got %v, %v, want 2s", got, err)
 	}
 }
 
