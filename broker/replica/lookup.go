@@ -43,5 +43,9 @@ func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp 
 	if n, err := found.Region.ReadAt(header[:], 0); err != nil || n < len(header) {
 		return 0, false
 	}
-	return record.Batch(header[:]).BaseTimestamp(), true
+	batch := record.Batch(header[:])
+	if batch.TimestampType() == record.LogAppendTime || batch.HasDeleteHorizon() {
+		return batch.MaxTimestamp(), true // the base timestamp is not a record's
+	}
+	return batch.BaseTimestamp(), true
 }
