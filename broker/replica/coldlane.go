@@ -106,14 +106,15 @@ func (l *coldLane) isOpen() bool {
 }
 
 // start queues a read and returns at once. done is called when the read ends. The first reader gets the records; the
-// others get an empty result and then find them in the page cache.
-func (l *coldLane) start(ctx context.Context, read coldRead, done func(storage.RemoteReadResult, error)) {
+// others get an empty result and then find them in the page cache. If the queue is full, start returns false and done
+// is never called.
+func (l *coldLane) start(ctx context.Context, read coldRead, done func(storage.RemoteReadResult, error)) bool {
 	key := coldKey{read.partition, read.request.Offset}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if job, found := l.known[key]; found {
 		job.others = append(job.others, done)
-		return
+		return true
 	}
 	job := &coldJob{
 		coldKey: key, request: read.request, isolation: read.isolation, recheck: read.recheck, ctx: ctx, done: done,
@@ -122,7 +123,9 @@ func (l *coldLane) start(ctx context.Context, read coldRead, done func(storage.R
 	select {
 	case l.jobs <- job:
 		l.known[key] = job
+		return true
 	default:
+		return false
 	}
 }
 

@@ -99,7 +99,7 @@ func (q Queue) Load(ctx context.Context, offset int64, maxBytes int, isolation I
 		if err != nil {
 			return q.verified(failed(err))
 		}
-		if cold.local && found.Size() == 0 { // another reader has loaded the records
+		if cold.local && found.Size() == 0 { // another reader has loaded the records, or the queue was full
 			continue
 		}
 		result.Data, result.Region, result.Hold, result.Aborted = found.Data, found.Region, found.Release, found.Aborted
@@ -107,6 +107,9 @@ func (q Queue) Load(ctx context.Context, offset int64, maxBytes int, isolation I
 		return q.verified(result)
 	}
 }
+
+// coldQueueBackoff is how long Load waits before it retries a disk read that could not be queued.
+const coldQueueBackoff = 100 * time.Millisecond
 
 func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteReadResult, error) {
 	// Only the first call of done, by the read or by the cancellation, is delivered. A late result is released.
@@ -121,7 +124,9 @@ func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteR
 		}
 	}
 	if read.local {
-		m.cold.start(ctx, read, done)
+		if !m.cold.start(ctx, read, done) {
+			return storage.RemoteReadResult{}, retry.Sleep(ctx, coldQueueBackoff)
+		}
 	} else if err := retry.Sleep(ctx, m.traffic.Remote.Wait()); err == nil {
 		read.request.Consumer = read.partition.id.ID // the queues of a topic count as one consumer
 		m.options.Remote.StartRead(ctx, read.partition.id, read.request, done)
