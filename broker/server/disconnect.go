@@ -5,6 +5,6 @@ func (s *Server) Disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.connections {
-		c.cancel()
+		c.cut()
 	}
 }

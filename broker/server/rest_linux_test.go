@@ -85,3 +85,12 @@ func TestAConnectionDoesNotRestWhileItIsOwedAnAnswer(t *testing.T) {
 	c.expect(1)
 	c.expect(2)
 }
+
+func TestAConnectionAtRestIsClosedByDisconnect(t *testing.T) {
+	r := start(t, network.TCP(), echo, func(c *Config) { c.RestAfter = time.Millisecond })
+	c := r.dial()
+	until(t, "it rests", func() bool { return r.rests() == 1 })
+	r.Disconnect()
+	until(t, "it is closed", func() bool { return r.open() == 0 })
+	c.expectClosed()
+}
