@@ -64,7 +64,7 @@ type pendingReply struct {
 
 // times records when a request reached each stage, relative to the opening of its connection.
 type times struct {
-	waited   time.Duration // how long the request waited for memory
+	waited   time.Duration // how long the request waited for memory before it was read
 	received time.Duration // when the request had been read
 	started  time.Duration // when the handler was called
 	handled  time.Duration // when the handler returned
@@ -257,13 +257,13 @@ func (c *connection) handle(frame frame) error {
 	if c.hurry != nil && c.queuedReplies.Load() > 0 {
 		c.hurry()
 	}
-	waited, taken, err := c.awaitRoom(req.Key, frame)
+	taken, err := c.awaitRoom(req.Key)
 	if err != nil {
 		c.frames.release(frame)
 		return err
 	}
 	pending := pendingReply{api: c.server.metrics.byAPI[req.Key]}
-	pending.times = times{waited: waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
+	pending.times = times{waited: frame.waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
 	pending.Reply, err = c.run(req)
 	c.hurry, c.afterProduce = pending.Hurry, req.Key == wire.KeyProduce
 	if req.FromFollower {
@@ -284,22 +284,20 @@ func (c *connection) handle(frame frame) error {
 }
 
 // awaitRoom reserves memory for a response, waiting if necessary. Produce responses are small and reserve nothing.
-// waited is the request's total wait for memory.
-func (c *connection) awaitRoom(key int16, frame frame) (waited time.Duration, taken int64, err error) {
+func (c *connection) awaitRoom(key int16) (taken int64, err error) {
 	if key == wire.KeyProduce {
-		return frame.waited, 0, nil
+		return 0, nil
 	}
 	if c.server.responseMemory.TryTake(responseReservation) {
-		return frame.waited, responseReservation, nil
+		return responseReservation, nil
 	}
 	if err := c.sendUnsent(); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	began := c.clock()
 	if err := c.server.responseMemory.Take(c.info.Context, responseReservation, nil); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	return frame.waited + c.clock() - began, responseReservation, nil
+	return responseReservation, nil
 }
 
 // countedFrom is the size from which a response in memory counts against the limits. Smaller ones are bounded by the

@@ -253,3 +253,22 @@ func BenchmarkScrape(b *testing.B) {
 		}
 	}
 }
+
+func TestRequestMetricsCountTheWaitForResponseMemoryOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := start(t, network.NewMemory(), echo)
+		server.responseMemory.Adjust(1 << 40)
+		client := server.dial()
+		client.send(request(1))
+		time.Sleep(time.Second)
+		server.responseMemory.Adjust(-1 << 40)
+		client.expect(1)
+		synctest.Wait()
+		series := server.series(t, "kafka_network_requestmetrics_")
+		for _, name := range []string{"requestqueuetimems Metadata", "totaltimems Metadata"} {
+			if got := series[name].sum; math.Abs(got-1000) > 10 {
+				t.Errorf("%s is %v, want 1000", name, got)
+			}
+		}
+	})
+}
