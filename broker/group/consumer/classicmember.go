@@ -127,6 +127,9 @@ func (m *member) subscribeClassic(j classic.Join, subscription *kmsg.ConsumerMem
 	s.ClientID, s.ClientHost = j.Client.ID, j.Client.Host
 	s.Classic = &records.ClassicMember{SessionTimeoutMs: request.SessionTimeoutMillis}
 	for _, p := range request.Protocols {
+		if slices.ContainsFunc(s.Classic.Protocols, func(had records.ClassicProtocol) bool { return had.Name == p.Name }) {
+			continue // a member has one vote for each protocol
+		}
 		s.Classic.Protocols = append(s.Classic.Protocols, records.ClassicProtocol{
 			Name: p.Name, Metadata: slices.Clone(p.Metadata), // p.Metadata aliases the request buffer
 		})
