@@ -140,7 +140,8 @@ func (m *loader) loadDirectory(ctx context.Context, dir *directory) (strays []st
 			return err
 		})
 	}
-	return strays, group.Wait()
+	err = group.Wait() // the goroutines append to strays
+	return strays, err
 }
 
 func (m *Manager) isDirectory(name string) bool {
