@@ -319,9 +319,6 @@ func (c *Cleaner) job(at target) *job {
 
 // forget drops the jobs of logs that are no longer listed. The caller holds mu.
 func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
-	if len(c.jobs) <= len(partitions) {
-		return
-	}
 	there := make(map[kafka.TopicPartition]struct{}, len(partitions))
 	for _, tp := range partitions {
 		there[tp] = struct{}{}

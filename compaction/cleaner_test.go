@@ -399,3 +399,12 @@ func TestAShorterBackoffIsTakenOverByWorkersThatRest(t *testing.T) {
 		})
 	})
 }
+
+func TestCleanerForgetsTheFailureOfADeletedLogWhenAnotherIsCreated(t *testing.T) {
+	p := newPool(poolConfig(), map[string]*memLog{"new": dirtyLog()})
+	p.passed(t.Context(), target{tp: kafka.TopicPartition{Topic: "deleted"}}, Stats{}, 0, 0, errors.New("failed"))
+	p.pick(time.Now(), regular)
+	if failures := p.SetAside(); len(failures) > 0 {
+		t.Errorf("uncleanable logs: %v", failures)
+	}
+}
