@@ -1,5 +1,7 @@
 package command
 
+import "slices"
+
 // At replaces the proposer's elapsed time in a command with the leader's, so that other nodes' clocks do not matter. A
 // deadline is shifted by the same amount.
 func At(cmd Command, elapsedMs int64) Command {
@@ -65,6 +67,19 @@ func At(cmd Command, elapsedMs int64) Command {
 	case DropRecords:
 		c.ElapsedMs = elapsedMs
 		return c
+	case FollowLink:
+		return c.withElapsed(elapsedMs)
 	}
 	return cmd
+}
+
+// withElapsed returns a copy of the command whose topic deletions have the given elapsed time.
+func (c FollowLink) withElapsed(elapsedMs int64) FollowLink {
+	c.Topics = slices.Clone(c.Topics)
+	for i := range c.Topics {
+		if old := &c.Topics[i].Replaces; !old.ID.IsZero() {
+			old.ElapsedMs = elapsedMs
+		}
+	}
+	return c
 }

@@ -14,6 +14,12 @@ func TestCommandsGetTheLeadersTime(t *testing.T) {
 		if cmd.Type() == TypeReplaceErased {
 			before, after = before.FieldByName("Replace"), after.FieldByName("Replace")
 		}
+		if link, ok := cmd.(FollowLink); ok {
+			if link.Topics[0].Replaces.ElapsedMs == leaders {
+				t.Error("the proposer's command has changed")
+			}
+			before, after = reflect.ValueOf(link.Topics[0].Replaces), after.FieldByName("Topics").Index(0).FieldByName("Replaces")
+		}
 		elapsed := before.FieldByName("ElapsedMs")
 		if !elapsed.IsValid() {
 			if !reflect.DeepEqual(cmd, after.Interface()) {
