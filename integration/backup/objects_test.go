@@ -129,3 +129,20 @@ func TestObjectsAreDeletedWhenTheBackupIsDisabled(t *testing.T) {
 		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b")
 	})
 }
+
+// The restart makes the sweeper's grace period end after that of the topic.
+func TestObjectsOfAPredecessorAreDeletedAfterItsLastTopic(t *testing.T) {
+	inCluster(t, 1, []string{"firn.tier.gc.grace.ms=900000"}, func(c *testbed.Cluster) {
+		create(c, "t", 1, "firn.undo.ms=0")
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(aPoint)
+		loseAllDisks(c)
+		restore(c, firn.RestoreOptions{})
+		testbed.Try(c.Admin().DeleteTopic(c.Ctx(), "t")).OrFail(c.T)
+		c.Sleep(10 * time.Minute)
+		c.Stop(1)
+		c.Begin(1)
+		c.Sleep(25 * time.Minute)
+		testbed.ExpectEqual(c.T, "backup objects", len(objects(c, "records")), 0)
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"path"
 	"slices"
 	"strconv"
@@ -118,6 +119,17 @@ func (f Location) list(ctx context.Context, part string) (all []listed, err erro
 		return nil, fmt.Errorf("list the backup of cluster %s: %w", f.Cluster.Hex(), err)
 	}
 	return all, nil
+}
+
+// HasObjects reports whether the backup has any object that a sweep would delete.
+func (f Location) HasObjects(ctx context.Context) (found bool, err error) {
+	err = f.Bucket.List(ctx, f.prefix(""), "", func(info objectstore.ObjectInfo) error {
+		if _, found = f.parse(info); found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found, err
 }
 
 func (f Location) put(ctx context.Context, key string, object []byte) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -89,13 +90,33 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 			nextMs = min(nextMs, quiet)
 			continue
 		}
-		if err := c.forget(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
+		if err := c.forgetTopic(ctx, topic); err != nil {
 			return 0, err
 		}
-		c.options.Logger.Info("deleted all objects of a deleted topic",
-			"topic", topic.Name, "id", topic.ID.String())
 	}
 	return nextMs, nil
+}
+
+// forgetTopic removes a deleted topic's entry, unless a predecessor's backup still has objects. The backup's sweeper
+// finds predecessors, and the ownership check covers them, only through the origins of topics.
+func (c *Collector) forgetTopic(ctx context.Context, topic command.DeletedTopic) error {
+	for _, cluster := range topic.Origins {
+		if cluster == c.options.ClusterID {
+			continue
+		}
+		found, err := backup.Location{Bucket: c.options.Bucket, Cluster: cluster}.HasObjects(ctx)
+		if err != nil {
+			return c.skip(ctx, err)
+		}
+		if found {
+			return nil // the next round checks again
+		}
+	}
+	if err := c.forget(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
+		return err
+	}
+	c.options.Logger.Info("deleted all objects of a deleted topic", "topic", topic.Name, "id", topic.ID.String())
+	return nil
 }
 
 // deleteTopic deletes the topic's objects, in batches, until a listing finds none.
