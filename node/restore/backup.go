@@ -84,6 +84,9 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 		}
 		return nil
 	}
+	if err := r.checkOtherTopics(b); err != nil {
+		return err
+	}
 	b.Conversions = slices.DeleteFunc(b.Conversions, func(c plan.Conversion) bool {
 		_, has := target.TopicInfoByID(c.Topic.ID)
 		_, deleted := target.Deleted(c.Topic.ID)
@@ -109,6 +112,22 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 	}
 	r.converted = b
 	return r.makePlan(ctx)
+}
+
+// checkOtherTopics rejects a restore of named topics if another topic's backup cannot be converted. The successor would
+// delete that backup, and the report would not mention it.
+func (r *restoration) checkOtherTopics(b *plan.Backup) error {
+	if len(r.options.Topics) == 0 || r.options.AllowDamaged || r.options.SkipBackup {
+		return nil
+	}
+	for _, c := range b.Blocked {
+		if !slices.Contains(r.options.Topics, c.Topic.Name) {
+			return fmt.Errorf("this restore must also convert the backup of %s-%d, but a remote segment in its offsets "+
+				"[%d, %d) is missing or corrupt: repair it and run the restore again, or add --allow-damaged to give up that "+
+				"partition's records from offset %[3]d", c.Topic.Name, c.Entry.Partition.Partition, c.RemoteEnd, c.From)
+		}
+	}
+	return nil
 }
 
 func isUnconverted(b *plan.Backup) bool { return b != nil && b.Point != nil && !b.Converted }

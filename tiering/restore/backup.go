@@ -27,6 +27,8 @@ type Backup struct {
 	Conversions []Conversion
 	Passed      int      // as in backup.Choice
 	Damaged     []string // missing or corrupt objects
+	// Blocked lists the conversions that are impossible because the segments between RemoteEnd and From are damaged.
+	Blocked []Conversion
 	// Inexact lists the backed-up partitions that cannot be restored exactly as they were at the restore point.
 	Inexact []Inexact
 	// Uncovered are the tiered topics that the backup leaves out. They come back with their remote segments.
@@ -238,8 +240,7 @@ func (b *Backup) applyEntry(topic *Topic, e *backup.Entry, listedEpoch kafka.Lea
 	}
 	p.followRemoval(e)
 	lacks := p.End < e.End && e.End > e.Start
-	if from := max(p.End, e.From); !b.Converted && p.Tiered && from < e.End && (from == p.End || from <= e.Start) {
-		b.Conversions = append(b.Conversions, Conversion{Topic: topic, Entry: e, RemoteEnd: p.End, From: from})
+	if b.addConversion(topic, p, e) {
 		p.End, p.point.converted, lacks = e.End, true, false
 		p.Undo = p.LocalUndo.Within(p.Start, p.End)
 	}
@@ -268,6 +269,19 @@ func (b *Backup) applyEntry(topic *Topic, e *backup.Entry, listedEpoch kafka.Lea
 		return "it was compacted after the restore point"
 	}
 	return ""
+}
+
+// addConversion plans the conversion of the records that only the backup has, and reports whether there is one.
+func (b *Backup) addConversion(topic *Topic, p *Partition, e *backup.Entry) bool {
+	switch c := (Conversion{Topic: topic, Entry: e, RemoteEnd: p.End, From: max(p.End, e.From)}); {
+	case b.Converted || !p.Tiered || c.From >= e.End:
+	case c.From == p.End || c.From <= e.Start:
+		b.Conversions = append(b.Conversions, c)
+		return true
+	case e.Problem == "" || len(p.Damaged) > 0: // otherwise the segments may never have been uploaded
+		b.Blocked = append(b.Blocked, c)
+	}
+	return false
 }
 
 // followRemoval starts a partition without remote segments at the restore point's end offset, if all its records were
