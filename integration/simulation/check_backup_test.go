@@ -37,6 +37,34 @@ func restorePoints(a *actor) {
 	})
 }
 
+// calmRestores delays the other faults, and checks about twice a second that a restore would be exact. After a fault,
+// a restore may name exceptions, which would hide an upload or a removal that has not waited for a restore point.
+// Up to three restore points that fell into a commit are restored in full later.
+func calmRestores(e *episode) {
+	// A slow line between two brokers delays some markers of each commit, but not the controller's steps.
+	controller := e.newestImage().Controller
+	far := slices.DeleteFunc(slices.Clone(e.brokers()), func(n *node) bool { return n.brokerID() == controller })
+	e.network.Delay(far[0].host(), far[1].host(), 5*time.Millisecond)
+	defer e.network.Delay(far[0].host(), far[1].host(), lan)
+	kept := map[time.Time]bool{}
+	for end := time.Now().Add(15 * time.Second); e.hasBackup() && time.Now().Before(end); {
+		time.Sleep(upTo(e.random, time.Second))
+		b := &backup{bucket: e.bucket.Clone(), cluster: e.newestImage().ClusterID}
+		if b.point = e.restorePointIn(b.bucket, b.cluster); b.point == nil {
+			continue
+		}
+		config, dependencies := e.restoreTarget(b)
+		report, err := firn.Restore(e.ended, config, dependencies,
+			firn.RestoreOptions{Cluster: b.cluster, DryRun: true, Force: true})
+		e.must("plan a restore", err)
+		b.point.takeVerdict(e.actor, report)
+		if b.point.inCommit && !kept[b.point.before] && len(kept) < 3 {
+			kept[b.point.before] = true
+			e.on(probing, func(a *actor) { a.restoreAndCompare(b, false) })
+		}
+	}
+}
+
 // interruptConversion runs a restore whose uploads of segments fail from some point on.
 func (a *actor) interruptConversion(config firn.Config, dependencies firn.Dependencies, options firn.RestoreOptions) {
 	segments := objectstoretest.And(objectstoretest.On(objectstore.OpPut), objectstoretest.KeyContains("/seg/"))

@@ -31,6 +31,7 @@ type restorePoint struct {
 	logs   map[kafka.TopicIDPartition]*knownLog
 	// committed are the transactions that were known to be committed before the point.
 	committed map[*transaction]bool
+	inCommit  bool // the point lacks a marker of one of those transactions
 
 	named map[kafka.TopicPartition]bool // by the restore, as exceptions
 	ends  map[string]int64              // by topic id and partition: without the markers that the restore adds
@@ -90,7 +91,8 @@ func (a *actor) restorePointIn(bucket objectstore.Bucket, cluster kafka.UUID) *r
 				l.replaceable[f.offset] = true
 			}
 			if txn := f.transaction; txn != nil && txn.committed != "" && txn.committedAt.Before(r.before) {
-				r.committed[txn] = true
+				e := point.Entry(h.id)
+				r.committed[txn], r.inCommit = true, r.inCommit || e != nil && f.offset == e.Stable && f.offset < e.End
 			}
 		}
 		r.logs[h.id] = l

@@ -180,9 +180,9 @@ func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, 
 	return offsets, nil
 }
 
-// startRestored restores a single node beside the cluster. Compaction is off on it, and retention runs only in the
-// partitions that wake it.
-func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
+// restoreTarget returns an empty single node for a copy of the bucket. Compaction is off on it, and retention runs only
+// in the partitions that wake it.
+func (a *actor) restoreTarget(b *backup, extra ...string) (firn.Config, firn.Dependencies) {
 	config, err := firn.LoadConfig(firn.Sources{Set: append([]string{
 		"listeners=PLAINTEXT://" + restoredAddress, "firn.http.listener=restored:9644", "firn.data.dir=" + machine.DataDir,
 		"firn.object.store=" + bucketURL, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
@@ -191,10 +191,15 @@ func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.No
 	a.must("load the configuration of the restored node", err)
 	disks := machine.NewDisks()
 	a.network.Delay("restored", clientHost, lan)
-	dependencies := firn.Dependencies{
+	return config, firn.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(restoredLog{a.trace}, nil)), FS: disks.Files, PebbleFS: disks.Metadata(),
 		Bucket: b.bucket, Network: a.network.Host("restored"),
 	}
+}
+
+// startRestored restores a single node beside the cluster, and starts it.
+func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
+	config, dependencies := a.restoreTarget(b, extra...)
 	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind, Force: true} // the bucket is a copy
 	if b.point != nil && a.random.IntN(3) == 0 {
 		a.interruptConversion(config, dependencies, options)

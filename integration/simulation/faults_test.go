@@ -8,6 +8,7 @@ func faults() []part {
 		{name: "power-loss", chance: 0.3, strike: powerLoss},
 		{name: "lost-node", chance: 0.3, early: true, strike: lostNode},
 		{name: "timed-loss", chance: 0.3, needs: []string{"early-failover"}, early: true, strike: timedLoss},
+		{name: "calm-restores", chance: 0.3, needs: []string{"backup"}, alone: true, strike: calmRestores},
 		{name: "first-loss", chance: 0.8, needs: []string{"long-session"}, alone: true, strike: timedLoss},
 		{name: "remount", chance: 0.25, strike: remount},
 		{name: "interrupted-stop", chance: 0.1, strike: interruptedStop},

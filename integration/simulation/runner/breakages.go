@@ -39,9 +39,9 @@ func breakageParts() map[string]neededParts {
 		"no-shard-repair":          {"rotten-shards", "old-level"},
 
 		"backup-no-pause":              {"chained-jobs,restore-points,distant-broker", "old-level"},
-		"backup-no-committing":         {"chained-jobs,restore-points", "old-level"},
-		"backup-uploads-do-not-wait":   {"chained-jobs,restore-points", "old-level"},
-		"backup-removal-does-not-wait": {"chained-jobs,restore-points", "old-level"},
+		"backup-no-committing":         {"chained-jobs,calm-restores", "old-level"},
+		"backup-uploads-do-not-wait":   {"chained-jobs,calm-restores", "old-level"},
+		"backup-removal-does-not-wait": {"chained-jobs,calm-restores", "old-level"},
 	}
 }
 
