@@ -51,11 +51,27 @@ func TestBackupIsOffUntilItIsEnabledAndThenOutlastsARestore(t *testing.T) {
 				c.SetForAll(intervalSetting, "5000")
 				expectBackup(c, true)
 				loseAllDisks(c)
-				expectExact(c, restore(c, firn.RestoreOptions{}))
+				report := restore(c, firn.RestoreOptions{})
+				expectExact(c, report)
+				testbed.ExpectEqual(c.T, "discontinued", report.Backup.Discontinued, false)
 				expectBackup(c, true)
 			})
 		})
 	}
+}
+
+func TestBackupFromALostSettingsFileIsReportedAsDiscontinued(t *testing.T) {
+	withDefault(t, 1, func(c *testbed.Cluster) {
+		c.Settings = append(c.Settings, intervalSetting+"=5000")
+		c.Begin(1)
+		create(c, "t", 1)
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(aPoint)
+		loseAllDisks(c)
+		c.Settings = c.Settings[:len(c.Settings)-1]
+		testbed.ExpectEqual(c.T, "discontinued", restore(c, firn.RestoreOptions{}).Backup.Discontinued, true)
+		expectBackup(c, false)
+	})
 }
 
 // besideAnotherCluster leaves a lost cluster's records in the bucket. The node that creates the next cluster then

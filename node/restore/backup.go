@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node"
@@ -36,6 +37,9 @@ type RestoredBackup struct {
 	// the bucket.
 	PassedPoints int      `json:"passed_points"`
 	Damaged      []string `json:"damaged_objects"`
+	// Discontinued is true if the new cluster will have no backup, because neither the restored dynamic settings nor this
+	// node's static settings have firn.backup.interval.ms.
+	Discontinued bool `json:"discontinued"`
 }
 
 // InexactPartition is a partition that does not come back as it was at the restore point.
@@ -57,6 +61,11 @@ func (r *restoration) reportBackup() *RestoredBackup {
 		Partitions: len(work.Conversions), Bytes: work.Bytes(), ScratchBytes: convert.ScratchBytes(work),
 		PassedPoints: work.Passed, Damaged: append([]string{}, work.Damaged...),
 	}
+	layers := settings.BrokerLayers{
+		DynamicDefault: r.plan.Checkpoint.BrokerConfigs, Static: r.files.Config.Settings.Lookup,
+	}
+	_, isSet := layers.Lookup(settings.BackupIntervalMs)
+	report.Discontinued = !isSet && !r.addsTopics()
 	if b.Point != nil {
 		report.PointAt = timeText(b.Point.At)
 	}

@@ -33,6 +33,10 @@ func (r *restoreResult) writeBackup(w io.Writer) error {
 		fmt.Fprintln(w, "Partitions end at different times, so a transaction may be restored partially.")
 		return nil
 	}
+	if b.Discontinued && !r.DryRun {
+		fmt.Fprintln(w, "The lost cluster had a continuous backup, but these settings do not enable it. Once the new "+
+			"cluster runs, enable it with `firn broker config -c firn.backup.interval.ms=5s`.")
+	}
 	for _, damaged := range b.Damaged[:min(len(b.Damaged), maxDamageLines)] {
 		fmt.Fprintf(w, "Damaged backup: %s.\n", damaged)
 	}
