@@ -251,6 +251,19 @@ func TestAVerificationGoesOnWhereItWas(t *testing.T) {
 	})
 }
 
+func TestVerificationStaysStoppedAfterARestart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := start(t, newDisks(t), usual())
+		v := b.verifier()
+		must(t, v.Start(verify.Request{Depth: verify.Data}))
+		v.Stop()
+		if progress := b.verifier().Progress(); progress.Running {
+			t.Errorf("%+v", progress)
+		}
+		b.close()
+	})
+}
+
 func TestVerificationKeepsToItsRate(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := start(t, newDisks(t), usual())

@@ -226,6 +226,7 @@ func (v *Verifier) Stop() {
 		return
 	}
 	v.progress.Running, v.progress.EndedAt, v.progress.Err = false, time.Now().UnixMilli(), "it was stopped"
+	v.save()
 	v.interrupt()
 }
 
