@@ -66,7 +66,7 @@ func (j *judge) bucket() {
 func (j *judge) uploads() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Uploads })
 	j.find("uploads_behind", view.Warning, s,
-		"Uploads of "+s.of("partition")+" are "+span(s.longest)+" behind: "+size(s.amount)+" pending on "+
+		"Uploads of "+s.of("partition")+" are "+span(s.longest)+" behind: "+human.Bytes(s.amount)+" pending on "+
 			ids("broker", s.brokers)+", which cannot be deleted from disk until uploaded.",
 		"`firn tier status` shows the pending uploads. Check the object store, and whether "+
 			"`remote.log.manager.copy.max.bytes.per.second` is below the produce rate.")

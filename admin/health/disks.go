@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/human"
 )
 
 const (
@@ -71,18 +72,18 @@ func (j *judge) disks() {
 			func(d *Disk) string { return "has failed" + because(d.Reason) },
 			"Repair or replace the disk, then restart the broker. The broker's log has the details."},
 		{"disks_full", view.Critical, func(d *Disk) bool { return d.Total > 0 && d.Free < d.Reserve+largeBatch },
-			func(d *Disk) string { return "is full, with " + size(d.Free) + " free: produce requests are rejected" },
+			func(d *Disk) string { return "is full, with " + human.Bytes(d.Free) + " free: produce requests are rejected" },
 			"Free space on that disk or enlarge it. If partition logs fill it, reduce `retention.ms` or `local.retention.ms` " +
 				"of large topics."},
 		{"disks_nearly_full", view.Warning, func(d *Disk) bool { return d.Total > 0 && d.Free < 2*d.Reserve },
 			func(d *Disk) string {
-				return "has " + size(d.Free) + " free; at " + size(d.Reserve) + ", produce requests will be rejected"
+				return "has " + human.Bytes(d.Free) + " free; at " + human.Bytes(d.Reserve) + ", produce requests will be rejected"
 			}, relief},
 		{"disks_filling", view.Warning,
 			func(d *Disk) bool { return d.Total > 0 && d.Growth > 0 && d.secondsLeft() < fillingWithin.Seconds() },
 			func(d *Disk) string {
 				return fmt.Sprintf("will be full in %s at the growth rate of the last %s (%s free)",
-					span(time.Duration(d.secondsLeft())*time.Second), span(d.Watched), size(d.Free))
+					span(time.Duration(d.secondsLeft())*time.Second), span(d.Watched), human.Bytes(d.Free))
 			}, relief},
 	} {
 		s, what := &subject{}, ""

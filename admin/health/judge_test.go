@@ -105,12 +105,12 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[1].Unwritable = "no space" }, "critical metadata_unwritable", "Node 2 cannot write the metadata to disk (no space)."},
 		{func(f *Facts) { f.Reports[1].Disks[0] = Disk{Path: "/d", Failed: true, Reason: "I/O"} }, "warning directories_failed", "Directory /d on node 2 has failed (I/O)."},
 		{func(f *Facts) { f.Reports[0].Disks[0].Free, f.Reports[2].Disks[0].Free = 1<<30+9, 1<<20 }, "critical disks_full",
-			"Directory /data on node 3 is full, with 1024 KiB free: produce requests are rejected. It is one of 2 such directories, on nodes 1 and 3."},
+			"Directory /data on node 3 is full, with 1.0 MiB free: produce requests are rejected. It is one of 2 such directories, on nodes 1 and 3."},
 		{func(f *Facts) {
 			f.Reports[2].Disks[0].Free, f.Reports[2].Self.Sickness = 1<<20, image.FullDisk
 			f.topic("orders", 3, func(p *image.Partition) { p.Leader = 1 })
 		}, "warning nodes_disk_full", "It leads no partitions in the meantime."},
-		{func(f *Facts) { f.Reports[0].Disks[0].Free = 3 << 29 }, "warning disks_nearly_full", "has 1536 MiB free; at 1024 MiB, produce"},
+		{func(f *Facts) { f.Reports[0].Disks[0].Free = 3 << 29 }, "warning disks_nearly_full", "has 1.5 GiB free; at 1.0 GiB, produce"},
 		{func(f *Facts) {
 			f.Reports[0].Disks[0].Growth, f.Reports[0].Disks[0].Watched = 30<<30/day.Seconds(), day
 		}, "warning disks_filling",
@@ -127,7 +127,7 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[0].Outrun = trouble("a") }, "warning offsets_unprotected",
 			"2 partitions of topic a have outrun the margin of the last checkpoint for 12 minutes"},
 		{func(f *Facts) { f.Reports[0].Uploads, f.Reports[1].Uploads = trouble("a"), trouble("b") }, "warning uploads_behind",
-			"Uploads of 4 partitions of topics a and b are 12 minutes behind: 60 MiB pending on brokers 1 and 2"},
+			"Uploads of 4 partitions of topics a and b are 12 minutes behind: 60.0 MiB pending on brokers 1 and 2"},
 		{func(f *Facts) {
 			f.Reports[0].Verified = Verified{StartedAt: 1, Depth: 2, Bad: trouble("a"), Stray: 1}
 			f.Reports[1].Verified = Verified{StartedAt: 2, Depth: 1, Whole: true}
@@ -184,7 +184,7 @@ func TestWhatIsSaid(t *testing.T) {
 			"warning disks_nearly_full, warning deleted_topic_on_disk", "1 deleted partition of topic orders"},
 		{func(f *Facts) { f.deleted(time.Minute, false); f.Reports[0].Self.Sickness = image.FullDisk },
 			"warning nodes_disk_full, warning deleted_topic_on_disk", "1 deleted partition of topic orders"},
-		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50 GiB on disk"},
+		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50.0 GiB on disk"},
 		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older release on node 3; v2 on nodes 1 and 2."},
 		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, 0) }, "notice feature_level", "--raise 1`"},
 	} {

@@ -201,7 +201,7 @@ func (j *judge) load() {
 	}{
 		{j.survey.replicas, minUnevenPartitions, func(n int64) string { return "has " + human.Count(int(n), "replica") }},
 		{j.survey.leaders, minUnevenPartitions, func(n int64) string { return "leads " + human.Count(int(n), "partition") }},
-		{bytes, minUnevenBytes, func(n int64) string { return "has " + size(n) + " on disk" }},
+		{bytes, minUnevenBytes, func(n int64) string { return "has " + human.Bytes(n) + " on disk" }},
 	} {
 		if low, high, uneven := extremes(brokers, measure.of, measure.least); uneven {
 			j.find("load_uneven", view.Notice, about([]kafka.BrokerID{low, high}),

@@ -134,12 +134,3 @@ func span(d time.Duration) string {
 	}
 	return human.Count(int(d/time.Second), "second")
 }
-
-// size formats bytes in the largest unit that gives at least 10.
-func size(bytes int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
-	for bytes >= 10<<10 && len(units) > 1 {
-		bytes, units = bytes>>10, units[1:]
-	}
-	return fmt.Sprint(bytes, " ", units[0])
-}

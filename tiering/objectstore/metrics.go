@@ -50,7 +50,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 			"Failed attempts to get credentials. The current credentials are used until they expire."),
 		credentialsExpire: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firn_objectstore_credentials_expire_seconds",
-			Help: "Unix time at which the credentials expire, or 0 for never. They are Renewed earlier."}, []string{"bucket"}),
+			Help: "Unix time at which the credentials expire, or 0 for never. They are renewed earlier."}, []string{"bucket"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "firn_objectstore_duration_seconds",
 			Help:    "Duration of an attempt.",
