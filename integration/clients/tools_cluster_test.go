@@ -101,7 +101,7 @@ func clusterToolCommands() []toolCommand {
 			`Dynamic configs for broker 4 are:\nDefault configs for brokers in the cluster are:\n$`},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version .* FinalizedVersionLevel: 10 .*\n`},
 		{tool: features, command: "upgrade --feature firn.version=10", wants: `^firn\.version was upgraded to 10\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=11", wants: `release 0.5 supports levels 0 to 10`,
+		{tool: features, command: "upgrade --feature firn.version=11", wants: `release 0.6 supports levels 0 to 10`,
 			lacks: "(no release has that level)"},
 		{tool: features, command: "downgrade --feature firn.version=0", more: "--unsafe",
 			wants: `data stored since level 10 would become unreadable`, lacks: "(a level never goes down)"},
