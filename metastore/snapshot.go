@@ -31,10 +31,9 @@ const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = len(snapshotMagic) + 1 + 8
 
-	// maxSnapshotKey and maxSnapshotValue bound the allocation for a corrupt length. Keys have a few dozen bytes, or a
-	// topic's name; the largest values are topics with all their settings.
-	maxSnapshotKey   = 4 << 10
-	maxSnapshotValue = 64 << 20
+	// maxSnapshotField bounds the allocation for a corrupt length of a key or a value. Keys can be long too, because they
+	// contain names that clients choose, such as those of groups and principals.
+	maxSnapshotField = 64 << 20
 )
 
 // writeSnapshot writes the replicated spaces of a frozen database.
@@ -118,13 +117,13 @@ func cutShort(err error) error {
 	return fmt.Errorf("read a metadata snapshot: %w", err)
 }
 
-func (r *snapshotReader) length(limit uint64) (uint64, error) {
+func (r *snapshotReader) length() (uint64, error) {
 	length, err := binary.ReadUvarint(byteReader{r})
 	if err != nil {
 		return 0, cutShort(err)
 	}
-	if length > limit {
-		return 0, fmt.Errorf("a metadata snapshot has a length field of %d, the limit is %d", length, limit)
+	if length > maxSnapshotField {
+		return 0, fmt.Errorf("a metadata snapshot has a length field of %d, the limit is %d", length, maxSnapshotField)
 	}
 	return length, nil
 }
@@ -142,7 +141,7 @@ func (b byteReader) ReadByte() (byte, error) {
 
 // next reads one key and value. After the last one, it verifies the trailer and returns io.EOF.
 func (r *snapshotReader) next() (key, value []byte, err error) {
-	length, err := r.length(maxSnapshotKey)
+	length, err := r.length()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -152,7 +151,7 @@ func (r *snapshotReader) next() (key, value []byte, err error) {
 	if key, err = r.take(length); err != nil {
 		return nil, nil, err
 	}
-	if length, err = r.length(maxSnapshotValue); err != nil {
+	if length, err = r.length(); err != nil {
 		return nil, nil, err
 	}
 	if value, err = r.take(length); err != nil {

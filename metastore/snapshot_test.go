@@ -327,3 +327,17 @@ func FuzzRecords(f *testing.F) {
 		_, _ = parseDeletedTopic(id("t"), value)
 	})
 }
+
+func TestSnapshotWithALongGroupNameIsRead(t *testing.T) {
+	source, restored := openState(t, vfs.NewMem()), openState(t, vfs.NewMem())
+	defer closeState(t, source)
+	defer closeState(t, restored)
+	m := newMachine(t, source)
+	mustApply(t, m, command.AlterConfigs{
+		Resource: command.ResourceGroup, Name: strings.Repeat("g", 32767), Ops: []command.ConfigOp{{Name: "a", Value: new("1")}},
+	})
+	if err := readSnapshot(bytes.NewReader(takeSnapshot(t, source)), restored); err != nil {
+		t.Fatal(err)
+	}
+	expectLoaded(t, restored, m.image)
+}
