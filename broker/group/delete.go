@@ -97,11 +97,12 @@ func (r *registry) keep(s *slot) error {
 // offsetTombstone is the tombstone of an offset, or nothing if there is no such offset.
 func (t turn) offsetTombstone(topic string, partition int32) ([]coordinator.Record, error) {
 	key := records.Key{Kind: records.OffsetCommit, Group: t.slot.id, Topic: topic, Partition: partition}.Encode()
+	staged := t.shard.Staged(key)
 	_, found, err := t.shard.Get(key)
 	if err != nil {
 		return nil, err
 	}
-	if _, appended := t.slot.appended[string(key)]; !found && !appended && !t.shard.Staged(key) {
+	if _, appended := t.slot.appended[string(key)]; !found && !appended && !staged {
 		return nil, nil
 	}
 	return []coordinator.Record{{Key: key}}, nil
@@ -152,6 +153,7 @@ func deleted(group string, code kafka.Errno) *kmsg.DeleteGroupsResponse {
 func (r *registry) offsetKeys(s *slot) ([][]byte, error) {
 	prefix := records.GroupPrefix(records.OffsetCommit, s.id)
 	var keys [][]byte
+	staged := r.shard.StagedKeys(prefix)
 	err := r.shard.Scan(prefix, func(key []byte, _ coordinator.Entry) error {
 		keys = append(keys, bytes.Clone(key))
 		return nil
@@ -159,7 +161,7 @@ func (r *registry) offsetKeys(s *slot) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys = append(keys, r.shard.StagedKeys(prefix)...)
+	keys = append(keys, staged...)
 	for key := range s.appended {
 		keys = append(keys, []byte(key))
 	}

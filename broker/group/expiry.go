@@ -57,10 +57,11 @@ func (r *registry) expire(s *slot, now time.Time) error {
 	}
 	retention := r.coordinator.options.Config.OffsetsRetention
 	var gone [][]byte
-	kept := len(s.appended) > 0 || len(r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, s.id))) > 0
+	staged := r.stagedOffsets(s.id)
+	kept := len(s.appended) > 0 || len(staged) > 0
 	err := r.eachOffset(s.id, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		_, appended := s.appended[string(encoded)]
-		if appended || r.shard.Staged(encoded) || !expired(expiry, key.Topic, value, retention, now) ||
+		if appended || staged[string(encoded)] || !expired(expiry, key.Topic, value, retention, now) ||
 			r.coordinator.heldByLink(key, now) {
 			kept = true
 			return nil

@@ -141,10 +141,10 @@ func differ(a, b kafka.TopicID) bool {
 }
 
 func (r *registry) fetchAll(group string, requireStable bool) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
-	topics := []kmsg.OffsetFetchResponseGroupTopic{}
+	topics, staged := []kmsg.OffsetFetchResponseGroupTopic{}, r.stagedOffsets(group)
 	err := r.eachOffset(group, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		result := NoOffset(key.Partition)
-		if requireStable && r.shard.Staged(encoded) {
+		if requireStable && staged[string(encoded)] {
 			result.ErrorCode = int16(kafka.UnstableOffsetCommit)
 		} else {
 			fillOffset(&result, r.coordinator.clamp(key, value))
@@ -164,6 +164,16 @@ func (r *registry) eachOffset(group string,
 	visit func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error,
 ) error {
 	return eachOffset(r.shard, records.GroupPrefix(records.OffsetCommit, group), visit)
+}
+
+// stagedOffsets returns the keys of a group's offsets in open transactions. Call it before eachOffset, so that one of
+// the two sees a transaction that commits in between.
+func (r *registry) stagedOffsets(group string) map[string]bool {
+	staged := map[string]bool{}
+	for _, key := range r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, group)) {
+		staged[string(key)] = true
+	}
+	return staged
 }
 
 func eachOffset(shard view, prefix []byte,

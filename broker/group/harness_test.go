@@ -125,6 +125,8 @@ func (j *memoryJournal) EpochEnd(epoch kafka.LeaderEpoch) epochs.End {
 // memoryStore is a coordinator.Store in memory.
 type memoryStore struct {
 	scanned atomic.Int64 // entries
+	// duringScan runs once, after the next scan has taken its snapshot.
+	duringScan atomic.Pointer[func()]
 
 	mu    sync.Mutex // guards the fields below
 	data  map[string][]byte
@@ -143,6 +145,9 @@ func (s *memoryStore) Scan(prefix []byte, visit func(key, value []byte) error) e
 	s.reads++
 	data := maps.Clone(s.data)
 	s.mu.Unlock()
+	if during := s.duringScan.Swap(nil); during != nil {
+		(*during)()
+	}
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		if !strings.HasPrefix(key, string(prefix)) {
 			continue

@@ -76,9 +76,10 @@ func (c Copy) StoreCuts(ctx context.Context) error {
 			return c.storeCutStates(r, s, group)
 		}
 		var list []coordinator.Record
+		staged := r.stagedOffsets(c.group)
 		err := r.eachOffset(c.group, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 			// A newer record would win over an open transaction's offset.
-			if _, appended := s.appended[string(encoded)]; appended || r.shard.Staged(encoded) {
+			if _, appended := s.appended[string(encoded)]; appended || staged[string(encoded)] {
 				return nil
 			}
 			if p := c.coordinator.linked(key.Topic, key.Partition); !c.coordinator.orphaned(key, value.TopicID) &&

@@ -60,8 +60,9 @@ func (r *registry) load(id string) (group machine.Group, stored bool, err error)
 		return classic.Load(id, settings, value, now), true, nil
 	}
 	offsets := records.GroupPrefix(records.OffsetCommit, id)
+	staged := r.shard.StagedKeys(offsets)
 	found, err = hasPrefix(r.shard, offsets)
-	if err != nil || !found && len(r.shard.StagedKeys(offsets)) == 0 {
+	if err != nil || !found && len(staged) == 0 {
 		return nil, false, err
 	}
 	return classic.New(id, settings, now), found, nil

@@ -233,3 +233,19 @@ func TestAnOpenTransactionKeepsItsGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestOffsetFetchOfAllTopicsSeesATransactionThatCommitsMeanwhile(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.mustCommit("g", a(0, 1))
+		h.commitInTransaction("g", a(0, 2))
+		shards, _ := h.coordinator.runtime.Shards()
+		h.store.duringScan.Store(new(func() { h.endTransaction(record.Commit) }))
+		topics, err := shards[0].State.(*registry).fetchAll("g", true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fetchedFrom(topics[0].Partitions[0]); got != at(2) && got.code != kafka.UnstableOffsetCommit {
+			t.Errorf("the stable offset is %+v", got)
+		}
+	})
+}

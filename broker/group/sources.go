@@ -38,7 +38,7 @@ func (t turn) inherit() ([]Committed, error) {
 	if t.hasInherited(commits) {
 		return commits, nil
 	}
-	own := map[string]kafka.TopicID{}
+	own, staged := map[string]kafka.TopicID{}, t.stagedOffsets(t.slot.id)
 	err = t.eachOffset(t.slot.id, func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
 		own[key.Topic] = value.TopicID
 		return nil
@@ -48,7 +48,7 @@ func (t turn) inherit() ([]Committed, error) {
 	}
 	err = t.commitSaved(t.slot, slices.DeleteFunc(slices.Clone(commits), func(commit Committed) bool {
 		id, has := own[commit.Topic]
-		return has && !differ(id, commit.TopicID) || t.shard.Staged(keyOf(&commit).Encode())
+		return has && !differ(id, commit.TopicID) || staged[string(keyOf(&commit).Encode())]
 	}))
 	if errors.Is(err, errChanged) {
 		err = kafka.CoordinatorLoadInProgress

@@ -137,6 +137,7 @@ func serves(shard *coordinator.Shard) bool {
 func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]byte, kept []Committed, err error) {
 	found = map[string][][]byte{}
 	prefix := records.Prefix(records.OffsetCommit)
+	staged := shard.StagedKeys(prefix)
 	err = eachOffset(shard, prefix, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		if c.orphaned(key, value.TopicID) {
 			found[key.Group] = append(found[key.Group], bytes.Clone(encoded))
@@ -149,7 +150,7 @@ func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]by
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, encoded := range shard.StagedKeys(prefix) {
+	for _, encoded := range staged {
 		key, err := records.ParseKey(encoded)
 		if err != nil {
 			return nil, nil, err
