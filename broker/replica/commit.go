@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -22,8 +21,6 @@ type CommitItem struct {
 type Commit struct {
 	items []CommitItem
 	done  chan struct{}
-	// expired is set when the deadline came first.
-	expired atomic.Bool
 }
 
 // AwaitCommit starts a wait that lasts at most timeout. It requests a flush of the partitions that use group commit.
@@ -46,9 +43,9 @@ func (m *Manager) AwaitCommit(items []CommitItem, timeout time.Duration) *Commit
 // Done is closed when the wait is over.
 func (c *Commit) Done() <-chan struct{} { return c.done }
 
-// Err returns the result for item i: nil if it is committed, kafka.RequestTimedOut if the wait timed out, or the
-// partition's error.
-func (c *Commit) Err(i int) error { return c.items[i].err(c.expired.Load()) }
+// Err returns the result for item i after the wait: nil if it is committed, or else the partition's error. It returns
+// kafka.RequestTimedOut if the wait timed out, or if the fault that ended the wait has already passed.
+func (c *Commit) Err(i int) error { return c.items[i].err(true) }
 
 func (item CommitItem) err(expired bool) error {
 	// Read the high watermark before checking the epoch. A later read could see the next leader's high watermark.
@@ -100,7 +97,4 @@ func settled(items []CommitItem) bool {
 }
 
 // Expire implements purgatory.Operation.
-func (c *Commit) Expire() {
-	c.expired.Store(true)
-	close(c.done)
-}
+func (c *Commit) Expire() { close(c.done) }

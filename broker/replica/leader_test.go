@@ -304,8 +304,10 @@ func (p *leaderPlay) produce() {
 	commit := p.manager.AwaitCommit([]CommitItem{{
 		Partition: partition, Offset: appended.RequiredOffset, LeaderEpoch: appended.LeaderEpoch,
 	}}, time.Duration(p.number("timeout", 3600_000))*time.Millisecond)
+	late := time.Duration(p.number("late", 0)) * time.Millisecond // the response waits behind earlier ones
 	go func() {
 		<-commit.Done()
+		time.Sleep(late)
 		if err := commit.Err(0); err != nil {
 			p.failed(name, err)
 			return
