@@ -78,6 +78,22 @@ func TestDirectoryRemovesEmptyFolders(t *testing.T) {
 	}
 }
 
+func TestDirectoryConditionalWriteKeepsAnObjectThatItCannotStat(t *testing.T) {
+	var failure error
+	bucket := openDirectory(t, vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) (err error) {
+		if strings.HasSuffix(op.Name, "/claim") {
+			err, failure = failure, nil
+		}
+		return err
+	}), "bucket")
+	objectstoretest.PutText(t, bucket, "claim", "first")
+	failure = errors.New("stale file handle")
+	created, err := bucket.PutIfAbsent(t.Context(), "claim", []byte("second"))
+	if created || !errors.Is(err, objectstore.ErrUnavailable) {
+		t.Errorf("created: %t, error: %v", created, err)
+	}
+}
+
 func TestDirectoryFailsAsAStoreDoesWhenTheDiskFails(t *testing.T) {
 	var failing string
 	faulty := vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) error {

@@ -81,8 +81,11 @@ func (d *Directory) putIfAbsent(ctx context.Context, key string, data []byte) (c
 		return false, err
 	}
 	defer release()
-	if info, err := d.fs.Stat(d.path(key)); err == nil && !info.IsDir() {
+	switch info, err := d.fs.Stat(d.path(key)); {
+	case err == nil && !info.IsDir():
 		return false, nil
+	case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR):
+		return false, err
 	}
 	temp, err := d.writeAside(ctx, bytes.NewReader(data), int64(len(data)), objectstore.PutOptions{})
 	if err != nil {
